@@ -97,18 +97,27 @@ def directory(path: str) -> dict[str, Any]:
 
 def v2_data(data_dir: str, wal_dir: str) -> dict[str, int]:
     """Count the v2 data in a member's latest raft snapshot, and in the WAL entries after it."""
-    counts, index = {"top-level key": 0, "auth record": 0, "WAL record": 0}, 0
+    counts = {"top-level key": 0, "auth record": 0, "WAL record": 0}
+    snapshot_index = 0
     snapshots = sorted(f for f in Path(data_dir, "member/snap").iterdir() if f.suffix == ".snap")
     if snapshots:
-        content, index = text(str(snapshots[-1])), int(snapshots[-1].stem[-16:], 16)
-        store = json.JSONDecoder().raw_decode(content, content.index('{"Root"'))[0]["Root"]
-        keys, auth = (store["Children"].get(name, {}).get("Children") or {} for name in "12")
+        content = text(str(snapshots[-1]))
+        snapshot_index = int(snapshots[-1].stem[-16:], 16)  # TERM-INDEX.snap
+        store, _ = json.JSONDecoder().raw_decode(content, content.index('{"Root"'))
+        directories = store["Root"]["Children"]
+        keys = directories.get("1", {}).get("Children") or {}
+        auth = directories.get("2", {}).get("Children") or {}
         counts["top-level key"] = len(keys)
         counts["auth record"] = sum(len(node["Children"] or ()) for node in auth.values())
     for segment in (file for file in Path(wal_dir).iterdir() if file.suffix == ".wal"):
-        for varint in _V2_REQUEST.findall(segment.read_bytes()):
-            counts["WAL record"] += sum((b & 0x7F) << 7 * n for n, b in enumerate(varint)) > index
+        for index in _V2_REQUEST.findall(segment.read_bytes()):
+            if _decode_varint(index) > snapshot_index:
+                counts["WAL record"] += 1
     return counts
+
+
+def _decode_varint(data: bytes) -> int:
+    return sum((byte & 0x7F) << (7 * position) for position, byte in enumerate(data))
 
 
 def certificates(path: str) -> str:

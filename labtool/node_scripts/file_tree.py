@@ -50,6 +50,18 @@ class Mount(NamedTuple):
     upper: str
 
 
+class _Description(NamedTuple):
+    """What is compared of a file. A manifest has it as a plain tuple, which `marshal` can store."""
+
+    mode: int
+    owner: int
+    group: int
+    size: int  # or a device number
+    content: str  # a digest, a link's target, `_LOG`, or `_UNKNOWN` and the ctime
+    xattrs: dict[str, bytes]
+    links: int
+
+
 class Changes(NamedTuple):
     """The paths that differ from a manifest. A `touched` one may have been changed back."""
 
@@ -125,11 +137,11 @@ def compare(manifest: Manifest, files: Scan) -> Changes:
 
 def is_unchanged(manifest: Manifest, path: str, status: os.stat_result) -> bool:
     """Return whether a touched file has its recorded type, owner, permissions and content."""
-    description = manifest[path][2]
+    recorded = _recorded(manifest, path)
     try:
-        has_same_size = stat.S_ISREG(status.st_mode) and status.st_size == description[3]
-        data = _read(path) if has_same_size and not description[4].startswith(_UNKNOWN) else None
-        return bool(_describe(path, status, data) == description)
+        has_same_size = stat.S_ISREG(status.st_mode) and status.st_size == recorded.size
+        data = _read(path) if has_same_size and not recorded.content.startswith(_UNKNOWN) else None
+        return _describe(path, status, data) == recorded
     except FileNotFoundError:
         return False
 
@@ -148,7 +160,11 @@ def restore(manifest: Manifest, files: Scan, changes: Changes, contents: IO[byte
         for path in changes.touched
         if stat.S_ISREG(files[path].st_mode) or not is_unchanged(manifest, path, files[path])
     ]
-    retyped = [p for p in changed if stat.S_IFMT(files[p].st_mode ^ manifest[p][2][0])]
+    retyped = [
+        path
+        for path in changed
+        if stat.S_IFMT(files[path].st_mode) != stat.S_IFMT(_recorded(manifest, path).mode)
+    ]
     for path in sorted([*changes.added, *retyped], reverse=True):
         # A directory stays if it has volatile files, and the final comparison reports it.
         with contextlib.suppress(OSError):
@@ -156,8 +172,14 @@ def restore(manifest: Manifest, files: Scan, changes: Changes, contents: IO[byte
     for path in sorted([*changes.missing, *changed]):
         _create(path, manifest[path], contents)
     for path in (*changes.missing, *changes.touched):
+        _, mtime, _, _ = manifest[path]
         with contextlib.suppress(OSError):
-            os.utime(path, ns=(manifest[path][1],) * 2, follow_symlinks=False)
+            os.utime(path, ns=(mtime, mtime), follow_symlinks=False)
+
+
+def _recorded(manifest: Manifest, path: str) -> _Description:
+    _, _, description, _ = manifest[path]
+    return _Description(*description)
 
 
 def _read(path: str) -> bytes:
@@ -166,7 +188,7 @@ def _read(path: str) -> bytes:
 
 
 def _describe(path: str, status: os.stat_result, data: bytes | None) -> tuple[Any, ...]:
-    """Return a file's mode, owner, group, size or device number, content, xattrs and links."""
+    """Return the fields of a file's `_Description`."""
     size, content = status.st_rdev, ""
     if stat.S_ISLNK(status.st_mode):
         content = os.readlink(path)

@@ -57,6 +57,7 @@ _LIMITS = frozenset(
         "io.max",
     }
 )
+# For example, `/cpu.weight 100`, `/cpu.max max 100000` or an empty `/cpuset.cpus`.
 _DEFAULT = re.compile(
     r".*(shares 1024|weight 100|(?<!cpus) (-1|0|max( \d+)?|THAWED|9223372036854\d+|)|cpus )"
     # The kubelet sets these to the sum of its pods' requests.
@@ -70,6 +71,7 @@ _CHANGING = re.compile(
 _UNIT_OR_POD = re.compile(
     r"kubepods|\.(service|slice|scope|mount|socket)\b|^/sys/fs/cgroup(/\w+)?$"
 )
+# Container IDs, and the random part of names such as `veth1a2b3c4d`, `eth0@if7` and `KUBE-SEP-X4`.
 _RANDOM_NAME = re.compile(
     r"[0-9a-f]{64}|(?<=cni-)[0-9a-f-]{36}|(?<=veth)[0-9a-f]{8}|(?<=@if)\d+|(?<=net:\[)\d+"
     r"|(?<=KUBE-SEP-)\w+|(?<=endpoint-)\w{8}|(?<=affinity-)\w{8}|(?<=fe80::)[0-9a-f:]+"
@@ -83,6 +85,10 @@ DERIVED_RULES = re.compile(
 )
 # kube-proxy empties these at once, but deletes them only with its next change.
 _SERVICE_CHAIN = re.compile(r"(service|external|endpoint|firewall|affinity)-[A-Z2-7]{8}-")
+
+
+# Positions in /proc/PID/stat after the process's name; see proc_pid_stat(5).
+_STATE, _PARENT, _SESSION, _THREADS, _START_TIME = 0, 1, 3, 17, 19
 
 
 class Process(NamedTuple):
@@ -108,14 +114,21 @@ def read_processes() -> dict[int, Process]:
     processes = {}
     for pid in filter(str.isdecimal, os.listdir("/proc")):
         name, _, rest = read_text(f"/proc/{pid}/stat").partition("(")[2].rpartition(") ")
-        fields = rest.split()  # proc_pid_stat(5), from the third field on
-        if fields and (fields[0] != "Z" or int(fields[17]) > 1):
-            cgroup = read_text(f"/proc/{pid}/cgroup")
-            unit = "".join(re.findall(r"/([^/\n]+\.service)\b", cgroup)[:1])
-            processes[int(pid)] = Process(
-                int(pid), int(fields[1]), int(fields[3]), name, f"{pid} {fields[19]}",
-                fields[0] in "Tt", unit, pod_uid_of(pid),
-            )  # fmt: skip
+        fields = rest.split()
+        # A process also has the state Z if only its main thread has exited.
+        if not fields or (fields[_STATE] == "Z" and int(fields[_THREADS]) <= 1):
+            continue
+        unit = re.search(r"/([^/\n]+\.service)\b", read_text(f"/proc/{pid}/cgroup"))
+        processes[int(pid)] = Process(
+            pid=int(pid),
+            parent=int(fields[_PARENT]),
+            session=int(fields[_SESSION]),
+            name=name,
+            identity=f"{pid} {fields[_START_TIME]}",
+            is_stopped=fields[_STATE] in "Tt",
+            unit=unit[1] if unit else "",
+            pod=pod_uid_of(pid),
+        )
     return processes
 
 
@@ -134,6 +147,7 @@ def settings_of(process: Process) -> str:
     fields = read_text(f"{directory}/stat").rpartition(") ")[2].split()
     status = re.findall(r"(?m)^(?:TracerPid|Cpus_allowed):.*", read_text(f"{directory}/status"))
     files = [read_text(f"{directory}/{name}") for name in ("limits", "oom_score_adj", "cgroup")]
+    # The nice value, real-time priority and policy. They are missing if the process has exited.
     scheduling = [*fields[16:17], *fields[37:39]]
     return " ".join([process.identity, str(process.is_stopped), *scheduling, *status, *files])
 
@@ -179,7 +193,8 @@ def read_network(pid: int = 1) -> tuple[str, str]:
     """Return the settings and the firewall of the node, or of the pod that a process belongs to."""
     enter = ("nsenter", f"--target={pid}", "--net", "--ipc", "--uts")
     script = f"{_NETWORK}\necho ---; {LIST_RULESET} 2>/dev/null"
-    return command_output(*enter, "sh", "-c", script).partition("\n---\n")[::2]
+    settings, _, ruleset = command_output(*enter, "sh", "-c", script).partition("\n---\n")
+    return settings, ruleset
 
 
 def network_facts(pod_cidr: str, network: tuple[str, str]) -> list[str]:
@@ -204,7 +219,8 @@ def firewall_facts(ruleset: str) -> Iterator[str]:
                 yield f"firewall {table} {section}"
         elif "set affinity-" not in section:
             # kube-proxy writes its rules and set elements in a random order.
-            position += not DERIVED_RULES.search(f"{table} {section}")
+            if not DERIVED_RULES.search(f"{table} {section}"):
+                position += 1
             parts = (part.strip("\t }") for part in line.replace("elements = {", "").split(","))
             yield from (f"firewall {table} {section} #{position}: {p}" for p in parts if p)
 

@@ -44,6 +44,10 @@ AUDIT_LOG = "/var/log/kubernetes/audit/audit.log"
 # Clients renew a watch within ten minutes, so the end of the log has all that are open.
 _AUDIT_TAIL_BYTES = 16 << 20
 _PROXY_TIME = r"(?m)^kubeproxy_sync_proxy_rules_{}_timestamp_seconds\S* (\S+)"
+_HAPROXY_STATS_PORT, _PROXY_METRICS_PORT, _SCHEDULER_PORT = 8404, 10249, 10259
+# The columns of /proc/net/tcp, and two of its states.
+_LOCAL, _PEER, _STATE, _RETRANSMITS, _INODE = 1, 2, 3, 6, 9
+_ESTABLISHED, _LISTEN = "01", "0A"
 _SYNC_POLLS = 20
 _TIMEOUT_SECONDS = 4
 _FAILURES = (OSError, ValueError, http.client.HTTPException)
@@ -107,6 +111,20 @@ def _unix_peers(_inodes: frozenset[str]) -> list[tuple[str, str, str]]:
     return re.findall(r"(/\S+) +(\d+) +\* +(\d+)", _run("ss", "-xHn"))
 
 
+def _local_port(row: list[str]) -> str:
+    return row[_LOCAL].partition(":")[2]
+
+
+def _tcp_connection(pid: str, row: list[str], api_service: str) -> dict[str, Any]:
+    """Describe a row of /proc/net/tcp, with the real peer behind the API's Service."""
+    peer = parse_endpoint(row[_PEER])
+    via_service = peer[0] == api_service
+    if via_service:
+        peer = _service_endpoint(parse_endpoint(row[_LOCAL]), peer)
+    retransmits = int(row[_RETRANSMITS], 16)
+    return {"pid": pid, "peer": peer, "service": via_service, "retransmits": retransmits}
+
+
 class AuditTail:
     """Reads complete new lines of the audit log, and starts over when it is rotated."""
 
@@ -160,7 +178,7 @@ class NodeAgent:
             "processes": processes,
             "etcd": status,
             "etcd_members": members.get("members", []) if members else [],
-            "haproxy": self._get(8404, "/stats;csv") if "haproxy" in names else "",
+            "haproxy": self._get(_HAPROXY_STATS_PORT, "/stats;csv") if "haproxy" in names else "",
         }
 
     def sockets(self, processes: dict[str, Any], api_service: str) -> list[dict[str, Any]]:
@@ -170,21 +188,13 @@ class NodeAgent:
         # /proc/PID/net/tcp covers a whole network namespace, so read it for one process in each.
         for pid in {process["network"]: pid for pid, process in processes.items()}.values():
             tables = read_text(f"/proc/{pid}/net/tcp") + read_text(f"/proc/{pid}/net/tcp6")
-            # Columns: 1 local address, 2 peer, 3 state (0A is LISTEN, 01 is ESTABLISHED), 6
-            # retransmits, 9 inode. A socket on a listening port was accepted, not opened.
-            rows = [row for row in map(str.split, tables.splitlines()) if row[9] in owners]
-            listening = {row[1][-4:] for row in rows if row[3] == "0A"}
+            rows = [row for row in map(str.split, tables.splitlines()) if row[_INODE] in owners]
+            # A socket on a listening port was accepted, not opened.
+            listening = {_local_port(row) for row in rows if row[_STATE] == _LISTEN}
             for row in rows:
-                owner = owners.pop(row[9], None)
-                if owner and row[3] == "01" and row[1][-4:] not in listening:
-                    peer = parse_endpoint(row[2])
-                    via_service = peer[0] == api_service
-                    if via_service:
-                        peer = _service_endpoint(parse_endpoint(row[1]), peer)
-                    retries = int(row[6], 16)
-                    connections.append(
-                        {"pid": owner, "peer": peer, "service": via_service, "retransmits": retries}
-                    )
+                owner = owners.pop(row[_INODE], None)
+                if owner and row[_STATE] == _ESTABLISHED and _local_port(row) not in listening:
+                    connections.append(_tcp_connection(owner, row, api_service))
         for path, server, client in _unix_peers(frozenset(owners)):
             if server in owners and client in owners and owners[server] != owners[client]:
                 connections.append({"pid": owners[client], "server": owners[server], "path": path})
@@ -276,7 +286,7 @@ class NodeAgent:
         # It serves loopback with a self-signed certificate that exists only in its memory.
         context = unverified_context()
         load_client_certificate(context, "/etc/kubernetes/admin.conf")
-        return self._get(10259, "/metrics", context)
+        return self._get(_SCHEDULER_PORT, "/metrics", context)
 
     def proxy_rule(self, service: str, address: str) -> dict[str, Any] | None:
         """Return kube-proxy's rule from a Service to a pod, if it exists, and its sync time."""
@@ -300,7 +310,7 @@ class NodeAgent:
     def _proxy_sync_time(self) -> float:
         """Return when kube-proxy last synced. It records that only after the rules are visible."""
         for _ in range(_SYNC_POLLS):
-            text = self._get(10249, "/metrics")
+            text = self._get(_PROXY_METRICS_PORT, "/metrics")
             queued, synced = (
                 max(map(float, re.findall(_PROXY_TIME.format(name), text)), default=0)
                 for name in ("last_queued", "last")

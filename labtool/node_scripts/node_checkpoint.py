@@ -22,6 +22,7 @@ from typing import Any
 from labtool.node_scripts.boot_state import boot_facts, changed_since_boot
 from labtool.node_scripts.file_tree import (
     IrreversibleError,
+    Mount,
     Scan,
     compare,
     is_unchanged,
@@ -193,14 +194,16 @@ class Checkpoint:
 
     def scan(self) -> Scan:
         """Scan the node's own disks and memory, but never a directory of the host."""
-        skipped = {
-            m.point
-            for m in {mount.point: mount for mount in read_mounts()}.values()
-            if (m.device, m.root) not in self.saved["own_mounts"]
-            and (m.type not in {"tmpfs", "mqueue"} or m.device in self.saved["shared_devices"])
-        }
+        topmost = {mount.point: mount for mount in read_mounts()}
+        skipped = {point for point, mount in topmost.items() if not self._is_own(mount)}
         volatile = _VOLATILE.replace("{pods}", f"({'|'.join(self.pods) or '-'})")
         return scan(skipped, re.compile(volatile, re.VERBOSE))
+
+    def _is_own(self, mount: Mount) -> bool:
+        if (mount.device, mount.root) in self.saved["own_mounts"]:
+            return True
+        is_memory = mount.type in {"tmpfs", "mqueue"}
+        return is_memory and mount.device not in self.saved["shared_devices"]
 
     def volumes(self, uid: str) -> list[str]:
         """Return the directories that a pod writes to."""
@@ -214,17 +217,21 @@ class Checkpoint:
         limits = [limit.replace("_", "-") for limit in cgroup_limits()]
         for uid in (uid for uid, pod in self.pods.items() if pod["is_system"]):
             members = [process for process in processes.values() if process.pod == uid]
-            # Each container has one session. Whatever `kubectl exec` leaves behind has another.
-            leaders = [process for process in members if process.pid == process.session]
-            parts[uid] = [*{str(p.session) for p in members}, *map(settings_of, leaders)]
-            parts[uid] += [read_text(f"/proc/{p.pid}/mountinfo") for p in leaders]
-            parts[uid] += [limit for limit in limits if uid in limit]
-            for kind in ("configmap", "secret"):
-                files = glob.glob(f"{PODS}/{uid}/volumes/kubernetes.io~{kind}/*/..data/*")
-                parts[uid] += [file + read_text(file) for file in files]
-            if leaders and not self.pods[uid]["host_network"]:
-                parts[uid] += network_facts("", read_network(leaders[0].pid))
+            parts[uid] = self._pod_state(uid, members) + [limit for limit in limits if uid in limit]
         return {k: hashlib.sha256(repr(sorted(v)).encode()).hexdigest() for k, v in parts.items()}
+
+    def _pod_state(self, uid: str, members: list[Process]) -> list[str]:
+        """Describe a pod's processes, mounts, configuration files and network."""
+        # Each container has one session. Whatever `kubectl exec` leaves behind has another.
+        leaders = [process for process in members if process.pid == process.session]
+        state = [*{str(p.session) for p in members}, *map(settings_of, leaders)]
+        state += [read_text(f"/proc/{p.pid}/mountinfo") for p in leaders]
+        for kind in ("configmap", "secret"):
+            files = glob.glob(f"{PODS}/{uid}/volumes/kubernetes.io~{kind}/*/..data/*")
+            state += [file + read_text(file) for file in files]
+        if leaders and not self.pods[uid]["host_network"]:
+            state += network_facts("", read_network(leaders[0].pid))
+        return state
 
     def _changed_files(self, files: Scan, ignored: Iterable[str]) -> list[str]:
         manifest, ignored = self.saved["files"], (*NOT_COMPARED, *ignored)
@@ -244,7 +251,9 @@ class Checkpoint:
             if not (_NOT_LASTING.match(path) or is_within(path, NOT_COMPARED)):
                 # A load keeps the mtime, in seconds, of a file whose content was not read.
                 text = re.sub(r"ctime \d+", str(mtime // 10**9), repr((path, description[:6])))
-                digests[(directory.match(path) or [path])[0]].update(text.encode())
+                within = directory.match(path)
+                counted_as = within[0] if within else path
+                digests[counted_as].update(text.encode())
         return {f"file {path}": digest.hexdigest() for path, digest in digests.items()}
 
     def _facts(self) -> Counter[str]:

@@ -54,6 +54,8 @@ _RUNTIME_DATA = re.compile(r"/(run|var/lib)/containerd/io\.")
 # What a container can write to outside its layer and its volumes.
 _CONTAINER_MOUNTS = ("dev", "dev/shm", "dev/mqueue", "etc/hosts", "etc/hostname", "etc/resolv.conf")
 _SECURE_PORTS = {"kube-apiserver": 6443, "kube-controller": 10257, "kube-scheduler": 10259}
+# The parent PID of a command that was started from the host.
+_HOST_PARENT = 0
 _KILL_ATTEMPTS = 100
 _REMOVAL_ATTEMPTS = 6
 
@@ -69,7 +71,8 @@ def confirm(request: dict[str, Any]) -> dict[str, Any]:
     """Compare a reverted node, and remove what the kubelet has started or pulled too late."""
     node = _Reverter(request)
     node.remove_pods(())
-    result = node.compare([f"added process {process.name}" for process in node.strays((), 0)])
+    strays = node.strays((), _HOST_PARENT)
+    result = node.compare([f"added process {process.name}" for process in strays])
     if result["differences"]:
         node.remove_added(())
     return result
@@ -93,12 +96,7 @@ class _Reverter(Checkpoint):
             self._stop([*added, *(services & units.keys())], pods)
             paths = self._restore_files(pods)
             self._restore_network(pods, processes)
-            # A running kubelet waits 10 s or more before it replaces a static pod.
-            if any(is_within(path, ["/etc/kubernetes/manifests"]) for path in paths):
-                services.add(_KUBELET)
-            # A service such as keepalived can reload its configuration in the same process.
-            configured = {f"{p.split('/')[2]}.service" for p in paths if p.startswith("/etc/")}
-            services |= configured.intersection(self.saved["units"]) - {"etcd.service"}
+            services |= self._reconfigured_services(paths)
             if any("/systemd/" in path for path in paths):
                 _call("systemctl", "daemon-reload")
             if added or services:
@@ -116,6 +114,16 @@ class _Reverter(Checkpoint):
             _signal(paused, signal.SIGCONT)
         level = _log_level(kubelets[0]) if kubelets and _KUBELET not in services else ""
         return {"pods": sorted(pods), "units": sorted(services), "kubelet_log_level": level}
+
+    def _reconfigured_services(self, restored: list[str]) -> set[str]:
+        """Return the services that must restart because these paths were restored."""
+        # A service such as keepalived can reload its files in /etc/NAME in the same process.
+        named = {f"{path.split('/')[2]}.service" for path in restored if path.startswith("/etc/")}
+        services = named.intersection(self.saved["units"]) - {"etcd.service"}
+        # A running kubelet waits 10 s or more before it replaces a static pod.
+        if any(is_within(path, ["/etc/kubernetes/manifests"]) for path in restored):
+            services.add(_KUBELET)
+        return services
 
     def strays(self, pods: Collection[str], *spared: int) -> list[Process]:
         """Return all processes but those of the recorded units and of the remaining pods.
@@ -245,11 +253,11 @@ class _Reverter(Checkpoint):
     def _restorable(self, changes: Changes) -> Changes:
         """Leave out the files that containerd or the kubelet must write."""
         deleted = [f"{PODS}/{uid}" for uid in self.request["deleted"]]
-        for path in self.saved["files"] if deleted else ():
-            if re.search(r"/volumes/kubernetes.io~empty-dir/[^/]+/", path) and is_within(
-                path, deleted
-            ):
-                raise IrreversibleError(f"a pod was deleted together with its data in {path}")
+        if deleted:
+            for path in self.saved["files"]:
+                is_in_empty_dir = re.search(r"/volumes/kubernetes.io~empty-dir/[^/]+/", path)
+                if is_in_empty_dir and is_within(path, deleted):
+                    raise IrreversibleError(f"a pod was deleted together with its data in {path}")
         return changes.select(lambda p: not (_RUNTIME_DATA.match(p) or is_within(p, deleted)))
 
     def _unmount_added(self) -> None:
@@ -310,15 +318,17 @@ def _log_level(process: Process) -> str:
     config = read_text("/var/lib/kubelet/config.yaml") if process.unit == _KUBELET else ""
     in_config = re.findall(r"(?m)^ +verbosity: (\d+)", config)
     in_flags = re.findall(r"\x00--?v[=\x00](\d+)", read_text(f"/proc/{process.pid}/cmdline"))
-    return str(["0", *in_config, *in_flags][-1])
+    levels = in_flags or in_config
+    return str(levels[-1]) if levels else "0"
 
 
 def _reset_log_levels(processes: dict[int, Process]) -> None:
     """Set the control plane's verbosity, which a debugging endpoint can change but not report."""
     components = [p for p in processes.values() if p.name in _SECURE_PORTS and not p.is_stopped]
-    if components:
-        context = unverified_context()
-        load_client_certificate(context, "/etc/kubernetes/admin.conf")
+    if not components:
+        return
+    context = unverified_context()
+    load_client_certificate(context, "/etc/kubernetes/admin.conf")
     for process in components:
         url = f"https://localhost:{_SECURE_PORTS[process.name]}/debug/flags/v"
         http_request(url, 2, context, _log_level(process).encode(), method="PUT")
