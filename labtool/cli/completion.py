@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 VARIABLE = "_LABTOOL_COMPLETE"
 # Maps "COMMAND PARAMETER" to the source of each word that the parameter takes. `a|b` combines two
 # sources, `...` repeats one, and `,` makes it a comma-separated list. Paths, choices and a leading
-# [LAB] need no entry.
+# [LAB] need no entry. A slot is the source of one expected word; that of [LAB] is `lab?`.
 SOURCES = {
     "addon add args": "addon...",
     "addon remove args": "addon...",
@@ -94,8 +94,11 @@ def script(root: click.Group, shell: str) -> str:
     _index(root)
     # Call Python directly, because labtool may not be on PATH, and ./lab may install packages.
     command = f"{shlex.quote(sys.executable)} -P -m labtool 2>/dev/null"
-    text = re.sub(r"(?<= )(\$1|labtool)(?=\))", lambda _: command, _protocol(root, shell).source())
-    text = re.sub(r".*\$\+commands.*\n", "", text).replace('split ","', 'split -m1 ","')
+    text = _protocol(root, shell).source()
+    # click's scripts call the program in a command substitution that ends in ` $1)` or ` labtool)`.
+    text = re.sub(r"(?<= )(\$1|labtool)(?=\))", lambda _: command, text)
+    text = re.sub(r".*\$\+commands.*\n", "", text)  # zsh's test that labtool is on PATH
+    text = text.replace('split ","', 'split -m1 ","')  # for fish: a word may contain commas
     if shell == "zsh":
         text = "(( $+functions[compdef] )) || { autoload -Uz compinit && compinit }\n" + text
     return text + (f"\n{_REGISTER_LAUNCHER[shell]}\n" if _LAUNCHER.is_file() else "")
@@ -174,7 +177,8 @@ def _parse(command: Json, args: list[str]) -> tuple[Json, list[str], str]:
 def _skip_given(slots: list[str], positionals: list[str]) -> tuple[list[str], str, list[str]]:
     """Return the sources of the remaining words, the lab's name, and the other arguments."""
     labs = _lab_names(slots)
-    lab, others = labs[0] if len(labs) == 1 else "", []
+    lab = labs[0] if len(labs) == 1 else ""
+    others = []
     for arg in positionals:
         if slots[:1] == ["lab?"]:
             slots = slots[1:]
@@ -182,7 +186,8 @@ def _skip_given(slots: list[str], positionals: list[str]) -> tuple[list[str], st
                 lab = arg
                 continue
         others.append(arg)
-        slots = slots if slots and slots[0].endswith("...") else slots[1:]
+        if slots and not slots[0].endswith("..."):
+            slots = slots[1:]
     return slots, lab, others
 
 
@@ -272,17 +277,14 @@ def _kubectl(topology: Topology, args: list[str], word: str) -> Words:
     flags = int(directive.lstrip(":"))
     if flags & _ONLY_FILES or not (lines or flags & _NO_FILES):
         return {"/file": ""}
-    return dict(line.partition("\t")[::2] for line in lines)
+    rows = (line.partition("\t") for line in lines)
+    return {name: description for name, _, description in rows}
 
 
 def _index(root: click.Group) -> Json:
     """Return the command tree and the built-in names, from the cache if it is current."""
     package = Path(__file__).resolve().parents[1]
-    version = sorted(path.name for path in paths.asset("scenarios").iterdir())
-    for directory, subdirectories, files in os.walk(package):
-        subdirectories[:] = sorted({*subdirectories} - {"__pycache__", "_assets", "collections"})
-        version += [str(os.lstat(f"{directory}/{name}").st_mtime_ns) for name in sorted(files)]
-    key = zlib.crc32(" ".join(version).encode())
+    key = _cache_key(package)
     # Each installation has its own file.
     file = paths.cache_dir() / f"completion-{zlib.crc32(bytes(package)):08x}.json"
     with suppress(OSError, ValueError, KeyError, TypeError):
@@ -294,6 +296,15 @@ def _index(root: click.Group) -> Json:
         paths.private_dir(file.parent)
         paths.write_private(file, json.dumps(index).encode())
     return dict(index)
+
+
+def _cache_key(package: Path) -> int:
+    """Return a number that changes with the scenarios' names and with the package's code."""
+    parts = sorted(path.name for path in paths.asset("scenarios").iterdir())
+    for directory, subdirectories, files in os.walk(package):
+        subdirectories[:] = sorted({*subdirectories} - {"__pycache__", "_assets", "collections"})
+        parts += [str(os.lstat(f"{directory}/{name}").st_mtime_ns) for name in sorted(files)]
+    return zlib.crc32(" ".join(parts).encode())
 
 
 def _built_in_names() -> dict[str, Words]:

@@ -14,7 +14,6 @@ import platform
 import signal
 from collections.abc import Sequence
 from contextlib import suppress
-from itertools import takewhile
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -80,25 +79,28 @@ def run_in_controller(argv: Sequence[str]) -> int:
     engine.require_rootful()
     positionals, options = _parse(argv)
     console = Console(quiet=bool(options & {"-q", "--quiet"}))
-    loads_bundle = positionals[:2] == ["bundle", "load"] and positionals[2:]
-    if loads_bundle and not engine.has_image(image.tag()):
-        from labtool.cli.commands import _consent
-        from labtool.operations.saves import offline_bundle
-
-        # The bundle's image would run the command, so the question cannot wait for it.
-        _consent.ask(
-            console, [os.path.realpath(positionals[2])], yes=bool(options & {"-y", "--yes"})
-        )
-        argv = [*argv, "--yes"]
-        offline_bundle.load_image(Path(positionals[2]), image.tag(), console)
+    match positionals:
+        case ["bundle", "load", bundle, *_] if not engine.has_image(image.tag()):
+            _load_controller_image(bundle, console, yes=bool(options & {"-y", "--yes"}))
+            argv = [*argv, "--yes"]  # the command must not ask again
     if spec := requested_lab(argv):
         _check_host_ports(spec)
         if "--dry-run" not in options:
             _prepare_host(spec, console)
     if "--service" in options:  # otherwise the signal would be passed on as Ctrl-C
         signal.signal(signal.SIGHUP, signal.SIG_IGN)
-    listens = bool(_SERVERS & {positionals[0], " ".join(positionals[:2])})
-    return session.run(argv, host_paths(argv), console, forward=listens)
+    is_server = positionals[0] in _SERVERS or " ".join(positionals[:2]) in _SERVERS
+    return session.run(argv, host_paths(argv), console, forward=is_server)
+
+
+def _load_controller_image(bundle: str, console: Console, *, yes: bool) -> None:
+    """Load the image from a bundle. It will run the command, so ask for consent first."""
+    from labtool.cli.commands import _consent
+    from labtool.operations.saves import offline_bundle
+    from labtool.provision.in_container import image
+
+    _consent.ask(console, [os.path.realpath(bundle)], yes=yes)
+    offline_bundle.load_image(Path(bundle), image.tag(), console)
 
 
 def _check_host_ports(spec: LabSpec) -> None:
@@ -129,35 +131,60 @@ def _prepare_host(spec: LabSpec, console: Console) -> None:
 
 def host_paths(argv: Sequence[str]) -> list[str]:
     """Return the arguments and lab settings that may be paths on this host."""
-    command = _parse(argv)[0][0]
+    positionals, _ = _parse(argv)
+    command = positionals[0]
+    candidates = [_as_path(argument) for argument in _host_arguments(command, argv)]
+    lab_settings = list(_labs().values())
+    if spec := requested_lab(argv):
+        lab_settings.append(spec.model_dump())
+    for settings in lab_settings:
+        candidates += _lab_paths(settings)
+    if command == "class":
+        candidates += _class_paths()
+    return [path for path in candidates if path]
+
+
+def _host_arguments(command: str, argv: Sequence[str]) -> list[str]:
+    """Return a command's arguments, without those that it runs on a node or in a pod."""
+    if command in {"shell", "ssh"}:
+        return []
     arguments = list(argv[argv.index(command) + 1 :])
     if command == "kubectl" and "--" in arguments[:2]:
-        arguments.remove("--")
-    # Paths in a command for a node or pod are not the host's.
-    host_args = () if command in {"shell", "ssh"} else takewhile("--".__ne__, arguments)
-    candidates = [arg.rpartition("=")[2].partition(":")[0] for arg in host_args]
-    specs = list(_labs().values())
-    if spec := requested_lab(argv):
-        specs.append(spec.model_dump())
-    for settings in specs:
-        candidates += [
-            settings.get("overrides", ""),
-            *(entry for entry in settings.get("addons", ()) if entry.startswith("/")),
-            *(m["host_path"] for m in settings.get("mounts", ())),
-        ]
-    if command == "class":
-        for file in paths.state_dir().glob("classes/*/class.json"):
-            with suppress(OSError, ValueError, AttributeError):  # the command reports it
-                stored = json.loads(file.read_bytes())
-                candidates.append(stored.get("course_source") or stored.get("course"))
-                address = stored.get("address") or {}
-                candidates += [address.get("tls_cert", ""), address.get("tls_key", "")]
-    return [path for path in candidates if path]
+        arguments.remove("--")  # in `kubectl [LAB] -- ARGS`, kubectl itself reads ARGS
+    return before_dashes(arguments)
+
+
+def _as_path(argument: str) -> str:
+    """Return the part that may be a path, such as `./data` of `--set=mounts=./data:/data`."""
+    _, _, value = argument.rpartition("=")
+    path, _, _ = value.partition(":")
+    return path
+
+
+def _lab_paths(settings: dict[str, Any]) -> list[str]:
+    return [
+        settings.get("overrides", ""),
+        *(entry for entry in settings.get("addons", ()) if entry.startswith("/")),
+        *(mount["host_path"] for mount in settings.get("mounts", ())),
+    ]
+
+
+def _class_paths() -> list[str]:
+    """Return the course and the TLS files of every class."""
+    found = []
+    for file in paths.state_dir().glob("classes/*/class.json"):
+        with suppress(OSError, ValueError, AttributeError):  # the command reports it
+            stored = json.loads(file.read_bytes())
+            found.append(stored.get("course_source") or stored.get("course"))
+            address = stored.get("address") or {}
+            found += [address.get("tls_cert", ""), address.get("tls_key", "")]
+    return found
 
 
 def requested_lab(argv: Sequence[str]) -> LabSpec | None:
     """Return the spec that a `create` command describes, or None for other or invalid commands."""
-    if _parse(argv)[0][:1] != ["create"]:
+    positionals, _ = _parse(argv)
+    if not positionals or positionals[0] != "create":
         return None
     from labtool.cli.commands import create
 
@@ -171,9 +198,15 @@ def requested_lab(argv: Sequence[str]) -> LabSpec | None:
     return None
 
 
+def before_dashes(argv: Sequence[str]) -> list[str]:
+    """Return the arguments that precede the first `--`, or all if there is none."""
+    end = argv.index("--") if "--" in argv else len(argv)
+    return list(argv[:end])
+
+
 def _parse(argv: Sequence[str]) -> tuple[list[str], set[str]]:
     """Return the positional arguments and the option names that precede `--`."""
-    args = list(takewhile("--".__ne__, argv))
+    args = before_dashes(argv)
     options = {arg.partition("=")[0] for arg in args if arg.startswith("-")}
     return [arg for arg in args if not arg.startswith("-")], options
 
@@ -183,29 +216,39 @@ def _targets_external_etcd(args: Sequence[str], options: set[str]) -> bool:
     if not (os.environ.get("ETCDCTL_ENDPOINTS") and args and args[0] in _ETCD_CLIENTS):
         return False
     labs = _labs()
-    return not labs or (labs.keys().isdisjoint(args) and bool(options & _ETCD_CONNECTION))
+    if not labs:
+        return True
+    names_a_lab = any(arg in labs for arg in args)
+    return not names_a_lab and bool(options & _ETCD_CONNECTION)
 
 
 def _has_hosts(args: Sequence[str]) -> bool:
     """Return whether a class command is about a class whose labs are on other hosts."""
-    classes = {}
+    has_hosts = {}  # by the name of the class
     for file in paths.state_dir().glob("classes/*/class.json"):
         with suppress(OSError, ValueError, AttributeError):  # the command reports it
-            classes[file.parent.name] = bool(json.loads(file.read_bytes()).get("hosts"))
-    if "create" in args[:1] and classes.keys().isdisjoint(args[1:2]):
-        return False
-    return next((classes[arg] for arg in args[1:] if arg in classes), any(classes.values()))
+            has_hosts[file.parent.name] = bool(json.loads(file.read_bytes()).get("hosts"))
+    if args and args[0] == "create":
+        name = args[1] if len(args) > 1 else ""
+        return has_hosts.get(name, False)
+    for arg in args[1:]:
+        if arg in has_hosts:
+            return has_hosts[arg]
+    return any(has_hosts.values())  # the class's name was omitted
 
 
 def _targets_ssh(argv: Sequence[str]) -> bool:
+    """Return whether every lab that the command can be about runs on SSH hosts."""
     if spec := requested_lab(argv):
         return spec.provider == "ssh"
-    command, *args = _parse(argv)[0]
+    positionals, _ = _parse(argv)
+    command, *args = positionals
     labs = _labs()
-    targets = [labs[arg] for arg in args if arg in labs] or list(labs.values())
-    return command not in _ALL_LABS and {settings.get("provider") for settings in targets} == {
-        "ssh"
-    }
+    if command in _ALL_LABS:
+        return False
+    named = [labs[arg] for arg in args if arg in labs]
+    providers = {settings.get("provider") for settings in named or labs.values()}
+    return providers == {"ssh"}
 
 
 def _labs() -> dict[str, dict[str, Any]]:

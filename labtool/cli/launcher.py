@@ -10,7 +10,6 @@ from __future__ import annotations
 import os
 import sys
 from contextlib import suppress
-from itertools import takewhile
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -38,12 +37,12 @@ def main() -> None:
 def run(argv: list[str] | None) -> int:
     """Prepare the host for the command, run it, and return the exit code."""
     argv = sys.argv[1:] if argv is None else argv
-    args = list(takewhile("--".__ne__, argv))
+    args = dispatch.before_dashes(argv)
     rest = argv[len(args) :]
     install = "--no-install" not in args
     args = [arg for arg in args if arg != "--no-install"]
     positionals = [arg for arg in args if not arg.startswith("-")]
-    only_prints = not {"-h", "--help", "--dry-run"}.isdisjoint(args)
+    only_prints = any(arg in {"-h", "--help", "--dry-run"} for arg in args)
     if positionals[:1] == ["test"]:
         return _run_tests([*args[args.index("test") + 1 :], *rest], install=install)
     try:

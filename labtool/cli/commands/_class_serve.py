@@ -101,20 +101,25 @@ def serve(
         if classroom.origin not in {"", origin}:
             console.warn(f"the links have changed: they started with {classroom.origin}")
         classroom = record.update_fields(name, origin=origin, address=address)
-        if not service:
-            _show_links(console, classroom)
-            sys.stdout.flush()
-        if classroom.course and not classroom.course_source:
-            console.warn(
-                f"students run whatever is in {classroom.course}. To use a copy instead: "
-                f"labtool class create {name} --update-course"
-            )
-        console.warn(_class.NO_BOUNDARY)
-        advice = f"To print the links: labtool class links {name}"
-        console.info(f"Serving class {name}. {advice if service else 'Press Ctrl-C to stop.'}")
+        _announce(name, classroom, console, service=service)
         asyncio.run(_run(router, endpoint, sockets, app_sockets))
     if not record.file(name).exists():
         console.info(f"Class {name} was deleted.")
+
+
+def _announce(name: str, classroom: Classroom, console: Console, *, service: bool) -> None:
+    """Print the links, unless the output goes to a service's log, and the warnings."""
+    if not service:
+        _show_links(console, classroom)
+        sys.stdout.flush()
+    if classroom.course and not classroom.course_source:
+        console.warn(
+            f"students run whatever is in {classroom.course}. To use a copy instead: "
+            f"labtool class create {name} --update-course"
+        )
+    console.warn(_class.NO_BOUNDARY)
+    advice = f"To print the links: labtool class links {name}"
+    console.info(f"Serving class {name}. {advice if service else 'Press Ctrl-C to stop.'}")
 
 
 def _last_port(classroom: Classroom) -> int:
@@ -146,11 +151,13 @@ def _site(name: str, address: Address, console: Console) -> site.Site:
 
 def _address(classroom: Classroom, options: dict[str, Any]) -> Address:
     """Combine the given options with those of the last run, unless --listen is among them."""
-    # Links are not resolved, because a renewal of the certificate replaces their targets.
+    # Symbolic links are not resolved, because a renewal of the certificate replaces their targets.
     given = {k: v.absolute() if isinstance(v, Path) else v for k, v in options.items() if v}
-    if given.keys() & {"tls_cert", "tls_key"}:
-        if given.setdefault("self_signed", False):
+    # Either kind of certificate replaces the other kind from the last run.
+    if "tls_cert" in given or "tls_key" in given:
+        if "self_signed" in given:
             raise UsageError("--self-signed cannot be used with --tls-cert or --tls-key")
+        given["self_signed"] = False
     elif "self_signed" in given:
         given |= {"tls_cert": None, "tls_key": None}
     if "listen" in given:

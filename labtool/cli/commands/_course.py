@@ -147,7 +147,7 @@ class Player:
 
     def _open_first_step(self, scenario: Scenario) -> None:
         """Open the pages up to the first step, or the first page if there are no steps."""
-        first_step = (*scenario.steps, *scenario.pages)[0]
+        first_step = scenario.steps[0] if scenario.steps else scenario.pages[0]
         for page in scenario.pages[: scenario.pages.index(first_step) + 1]:
             self._enter(play.open_page(self.runner, page.name))
 
@@ -242,7 +242,9 @@ class Player:
             return
         if graded := len(scenario.graded_steps):
             text = Text(f"points: {len(attempt.passed)} / {graded}")
-            self.console.show(text.append("   all checks passed" * bool(attempt.solved), "green"))
+            if attempt.solved:
+                text.append("   all checks passed", "green")
+            self.console.show(text)
         shell = f"work in labtool shell {name} {self.runner.topology.masters[0].name}, then "
         if page.verify and page.name not in attempt.passed:
             self.console.info(f"next: {shell}labtool scenario check {name}")

@@ -50,24 +50,30 @@ class Tour:
         self._course.require_suitable(self._topology, requested or self._course.lessons[0])
         running = self._course.find(attempt.scenario.id) if attempt else None
         lesson = requested or running or self._course.suggested(self._topology, self._provider)
-        handlers = {"s": self._shell, "n": self._next, "b": self._back}
-        handlers["h"] = lambda: self._open(None, expand=True)
-        handlers["k"] = lambda: self._next(skip=True)
         try:
             if not (attempt and attempt.began and lesson == running):
                 self._start(lesson)
             self._open(None)
             self._print(_INSTRUCTIONS, "yellow")
-            while attempts.current_lesson(self._topology.name):
-                self._print(_KEYS, "dim")
-                while (key := read_key()) not in {*handlers, "q", ""}:
-                    pass
-                if key not in handlers:
-                    break
-                handlers[key]()
+            self._handle_keys(read_key)
         finally:
             if attempts.current_lesson(self._topology.name):
                 self._print(_LEFT_RUNNING, course=self._course.name)
+
+    def _handle_keys(self, read_key: Callable[[], str]) -> None:
+        handlers: dict[str, Callable[[], None]] = {
+            "s": self._shell,
+            "h": lambda: self._open(None, expand=True),
+            "n": self._next,
+            "k": lambda: self._next(skip=True),
+            "b": self._back,
+        }
+        while attempts.current_lesson(self._topology.name):
+            self._print(_KEYS, "dim")
+            while (key := read_key()) not in handlers:
+                if key in {"q", ""}:  # an empty key means that the terminal was closed
+                    return
+            handlers[key]()
 
     def _print(self, text: str, style: str = "", **values: object) -> None:
         text = translator(self._language)(text).format(lab=self._topology.name, **values)
@@ -97,7 +103,8 @@ class Tour:
         subprocess.run(argv, check=False)
 
     def _back(self) -> None:
-        self._open(str(max(int(attempts.require_ready(self._topology.name).page) - 1, 1)))
+        step = int(attempts.require_ready(self._topology.name).page)
+        self._open(str(max(step - 1, 1)))
 
     def _next(self, *, skip: bool = False) -> None:
         number = attempts.require_ready(self._topology.name).scenario.lesson

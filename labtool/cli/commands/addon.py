@@ -126,7 +126,7 @@ def _parse_args(args: tuple[str, ...], usage: str) -> tuple[Topology, list[AddOn
 
 
 def _reject_unknown(unknown: Iterable[str]) -> None:
-    for name in unknown:
+    if (name := next(iter(unknown), None)) is not None:
         sets = "; ".join(
             f"{preset} is {', '.join(members)}" for preset, members in addon_names.presets().items()
         )

@@ -212,19 +212,7 @@ def spec_from_options(options: Mapping[str, Any], console: Console | None = None
     Raises:
         UsageError: the options are invalid. The error lists every problem.
     """
-    values = {field: options[field] for field in _FIELDS if options[field] is not None}
-    _apply_settings(values, options["settings"])
-    if ssh := {key: options[key] for key in ("inventory", "accept_new", "groups") if options[key]}:
-        if "inventory" in ssh:
-            ssh["inventory"] = str(ssh["inventory"].absolute())
-        values.setdefault("ssh", {}).update(ssh)
-        values.setdefault("provider", "ssh")
-    values |= {field: list(options[field]) for field in ("addons", "images") if options[field]}
-    values |= {field: True for field in ("blank", "stock") if options[field]}
-    if options.get("vm_roles"):
-        _set_nested(values, ["vm", "roles"], ",".join(options["vm_roles"]))
-    if options["source"]:
-        _set_nested(values, ["downloads", "source"], options["source"])
+    values = _field_values(options)
     if options.get("course"):
         return _without_removed_settings(_spec_for_course(values, options, console), console)
     if options.get("no_pull"):
@@ -241,6 +229,24 @@ def spec_from_options(options: Mapping[str, Any], console: Console | None = None
     return _without_removed_settings(spec, console)
 
 
+def _field_values(options: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the lab.yaml fields that the command line sets."""
+    values = {field: options[field] for field in _FIELDS if options[field] is not None}
+    _apply_settings(values, options["settings"])
+    if ssh := {key: options[key] for key in ("inventory", "accept_new", "groups") if options[key]}:
+        if "inventory" in ssh:
+            ssh["inventory"] = str(ssh["inventory"].absolute())
+        values.setdefault("ssh", {}).update(ssh)
+        values.setdefault("provider", "ssh")
+    values |= {field: list(options[field]) for field in ("addons", "images") if options[field]}
+    values |= {field: True for field in ("blank", "stock") if options[field]}
+    if options.get("vm_roles"):
+        _set_nested(values, ["vm", "roles"], ",".join(options["vm_roles"]))
+    if options["source"]:
+        _set_nested(values, ["downloads", "source"], options["source"])
+    return values
+
+
 def _unapproved_code(spec: LabSpec, options: Mapping[str, Any]) -> dict[str, str]:
     """Return the sources of code for this host that only the file selects, by field."""
     if not options["file"] or options.get("allow_external"):
@@ -248,9 +254,11 @@ def _unapproved_code(spec: LabSpec, options: Mapping[str, Any]) -> dict[str, str
     code = _consent.new_code(spec.model_dump())
     # Without a digest of labtool's own, a mirror can supply any binary as this host's kubectl.
     if spec.downloads.mirrors and not is_shipped(kubernetes_part(versions.release(spec.release))):
-        code["downloads.mirrors"] = re.sub(r"//\S*@", "//", " ".join(spec.downloads.mirrors))
+        mirrors = " ".join(spec.downloads.mirrors)
+        code["downloads.mirrors"] = re.sub(r"//\S*@", "//", mirrors)  # without `user:password@`
     given = {setting.partition("=")[0] for setting in options["settings"]}
-    given |= {"ssh.inventory"} if options["inventory"] else set()
+    if options["inventory"]:
+        given.add("ssh.inventory")
     return {field: source for field, source in code.items() if field not in given}
 
 

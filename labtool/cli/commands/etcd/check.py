@@ -92,17 +92,17 @@ def command(console: Console, /, name: str | None, **options: Any) -> int:
     with console.step("Check etcd") as step, connection as etcd:
         step.update(etcd.name)
         # A test restore downloads the database. Outside a lab, the user must request that.
-        allowed = bool(etcd.topology or options["snapshot"] or options["only"])
-        download = allowed and "snapshot-restore" in names
+        may_download = bool(etcd.topology or options["snapshot"] or options["only"])
+        tests_restore = may_download and "snapshot-restore" in names
         # The drill's download serves the test restore too.
         drill_can_download = options["drill"] and not options["file"] and not etcd.nodes
-        shared = drill_can_download and (download or options["snapshot"])
+        drill_downloads = drill_can_download and (tests_restore or options["snapshot"])
         evidence = gather(
             etcd,
             options["window"],
             hashing="data-consistency" in names,
-            snapshot=download and not shared,
-            measure=options["snapshot"] and not shared,
+            snapshot=tests_restore and not drill_downloads,
+            measure=options["snapshot"] and not drill_downloads,
         )
         if version:
             evidence = upgrade_facts.add(evidence, version, options["settings"])
@@ -114,9 +114,10 @@ def command(console: Console, /, name: str | None, **options: Any) -> int:
     result: Report | validation.Validation
     if options["drill"]:
         binary = options["etcd"] and options["etcd"].absolute()
-        request = validation.Request(options["file"], shared, binary, options["settings"])
+        request = validation.Request(options["file"], drill_downloads, binary, options["settings"])
         result = validation.run(evidence, selected, request, console)
-        result = result.report if version else result
+        if version:  # the rehearsal of an upgrade is one of the report's checks
+            result = result.report
     else:
         result = Report.of(evidence, selected)
     _report(console, result, evidence, options)
@@ -180,12 +181,15 @@ def _render(
     if not isinstance(report, Report):
         is_fine = report.passed and not report.report.alert
         yield Text(report.headline, style="bold green" if is_fine else "bold red")
-        yield from [Text(report.warning, style="yellow")] if report.warning else []
+        if report.warning:
+            yield Text(report.warning, style="yellow")
         yield ""
         yield from _sections(report)
-        yield from _checks(report.report, everything=True) if everything else []
+        if everything:
+            yield from _checks(report.report, everything=True)
         return
-    yield from [Text(f"{report.alert}\n", style="bold red")] if report.alert else []
+    if report.alert:
+        yield Text(f"{report.alert}\n", style="bold red")
     yield from _findings(report, report.problems)
     yield from _sections(report)
     yield from _checks(report, everything=everything)
@@ -220,5 +224,6 @@ def _checks(report: Report, *, everything: bool) -> Iterator[RenderableType]:
         rows.append((result.check.name, result.check.id, level, summary))
     yield table((), rows)
     yield ""
-    yield from _findings(report, (f for r in report.results for f in r.findings if everything))
+    if everything:
+        yield from _findings(report, (f for result in report.results for f in result.findings))
     yield Text(report.verdict, style="bold")

@@ -134,8 +134,10 @@ def command(console: Console, /, args: tuple[str, ...], **options: Any) -> int:
         _target.show_list(console, "fault", faults.listing(), as_json=options["as_json"])
         return 0
     history = options["history"]
-    for directory in filter(None, (options["report"], history and history.parent)):
-        reporting.prepare(directory)
+    if options["report"]:
+        reporting.prepare(options["report"])
+    if history:
+        reporting.prepare(history.parent)
     with ExitStack() as stack:
         if options["local"]:
             plan, deployments = _plan_local(console, args, options, stack)
@@ -210,9 +212,11 @@ def _plan_lab(
         raise UsageError("--from requires --local", next_step="labtool etcd restore --help")
     if options["upgrade_to"]:
         raise UsageError("--upgrade-to requires --local", next_step="labtool upgrade --help")
-    starts_with_lab = bool(args) and _is_lab(args[0])
-    named = [faults.find(name).id for name in args[starts_with_lab:]]
-    topology, provider = _labs.find(args[0] if starts_with_lab else None)
+    lab_name, fault_names = None, args
+    if args and _is_lab(args[0]):
+        lab_name, fault_names = args[0], args[1:]
+    named = [faults.find(name).id for name in fault_names]
+    topology, provider = _labs.find(lab_name)
     members = [node.name for node in topology.etcd_members]
     layout = sites.load(options["sites"], members) if options["sites"] else None
     deployments = [Deployment()]
@@ -220,15 +224,19 @@ def _plan_lab(
         deployments = _deployments(options, executables.find(topology).etcd)
     selected, run_options = _faults_and_options(named, len(members), layout, options, topology)
     if not named and not _is_rehearsal(options):
-        if not topology.configures_cluster:
-            skipped = ", ".join(fault.name for fault in faults.FAULTS if fault.needs_managed)
-            console.info(f"Skipping {skipped}, which require {faults.MANAGED_REQUIREMENT}")
-        if vm_faults.supported(topology):
-            console.info(f"Skipping throttle-disks, which requires {faults.THROTTLE_REQUIREMENT}")
-        else:
-            console.info(f"Skipping the hardware faults, which require {vm_faults.REQUIREMENT}")
+        _announce_skipped_faults(topology, console)
     clusters = LabClusters(topology, provider)
     return DrillPlan(clusters, selected, run_options, console), deployments
+
+
+def _announce_skipped_faults(topology: Topology, console: Console) -> None:
+    if not topology.configures_cluster:
+        skipped = ", ".join(fault.name for fault in faults.FAULTS if fault.needs_managed)
+        console.info(f"Skipping {skipped}, which require {faults.MANAGED_REQUIREMENT}")
+    if vm_faults.supported(topology):
+        console.info(f"Skipping throttle-disks, which requires {faults.THROTTLE_REQUIREMENT}")
+    else:
+        console.info(f"Skipping the hardware faults, which require {vm_faults.REQUIREMENT}")
 
 
 def _is_lab(argument: str) -> bool:
