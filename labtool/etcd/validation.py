@@ -111,9 +111,11 @@ class Validation:
         if self.drill.verdict is not Verdict.YES or not tolerant:
             yield f"In the drill: {self.drill.headline}"
             return
-        for label, limited in (("Writes continue after", True), ("It recovers from", False)):
-            if names := [w.name for w in self.drill.measured if bool(w.limits) is limited]:
-                yield f"{label} {', '.join(names)}, with consistent data"
+        # Only a fault during which writes must continue has an outage limit.
+        if tolerated := [fault.name for fault in self.drill.measured if fault.limits]:
+            yield f"Writes continue after {', '.join(tolerated)}, with consistent data"
+        if disruptive := [fault.name for fault in self.drill.measured if not fault.limits]:
+            yield f"It recovers from {', '.join(disruptive)}, with consistent data"
 
     def _outages(self) -> Iterator[str]:
         if self.drill is None:
@@ -175,7 +177,8 @@ class Validation:
         lines = (f"{title}: {line}" for title, lines in self.sections.values() for line in lines)
         detail = "\n".join([self.headline, self.warning, *lines])
         cases = [Case("labtool.etcd.drill", "the drill ran", self.error, detail)]
-        cases += drill_report.cases(self.drill) if self.drill else []
+        if self.drill:
+            cases += drill_report.cases(self.drill)
         values = drill_report.page_values(self.series) if self.series else {}
         return self.report.write(directory, self.as_dict(), cases, validation=self, **values)
 
@@ -218,7 +221,9 @@ def run(
     problems = data.problems if data else ()
     if is_upgrade:
         warnings = (HealthFinding(Level.WARNING, problem) for problem in problems)
-        checks = [*checks, rehearsal([*warnings, *(steps or [skipped(error, Impact.UPGRADE)])])]
+        if not steps:
+            steps = [skipped(error, Impact.UPGRADE)]
+        checks = [*checks, rehearsal([*warnings, *steps])]
     return Validation(Report.of(evidence, checks), series, error, problems)
 
 
@@ -251,8 +256,12 @@ def _closest_binary(version: str, console: Console) -> Path:
                 return executables.obtain(str(candidate), console)
             except ArtifactError as error:
                 console.warn(f"cannot obtain etcd {candidate}: {error.cause or error.what}")
-    same_minor = (path for release, path in available.items() if release[:2] == wanted[:2])
-    return available.get(wanted) or next(same_minor, None) or executables.find().etcd
+    if wanted in available:
+        return available[wanted]
+    for release, path in available.items():
+        if release[:2] == wanted[:2]:
+            return path
+    return executables.find().etcd
 
 
 def _settings(evidence: Evidence, file: Path | None, etcd: Path) -> deployment.Deployment:

@@ -50,7 +50,7 @@ def run(
     if not (actual := deployment.version(etcd)).startswith(f"{minor(first)}."):
         raise LabtoolError(f"{etcd} is not etcd {minor(first)}", next_step="pass yours to --etcd")
     binaries = {first: etcd} | {r: executables.obtain(str(r), console) for r in later}
-    way_back = [release for release in path.releases[-2::-1] if release >= _OLDEST_DOWNGRADE]
+    way_back = [release for release in reversed(path.releases[:-1]) if release >= _OLDEST_DOWNGRADE]
     findings = [*map(skipped, _limits(first, members, seed))]
     if actual != str(first):
         findings.append(
@@ -62,6 +62,7 @@ def run(
     ):
         findings += map(skipped, cluster.seed.changes if cluster.seed else ())
         rehearsal = _Rehearsal(cluster, members)
+        # The first step keeps the release, and only applies the user's flags.
         for old, new in pairwise([first, *path.releases, *way_back]):
             if new != old and binaries[new] == binaries[old]:
                 continue
@@ -70,13 +71,17 @@ def run(
                 with console.step(title):
                     result = rehearsal.step(binaries[new], minor(new), down=new.minor < old.minor)
             except LabtoolError as error:
-                reason = ": ".join(filter(None, (title, error.what, error.cause)))
-                fix = "try other flags with --settings FILE, or one minor version at a time"
-                if isinstance(error, NoSpaceError):
-                    fix = "shrink the database or raise its quota first"
-                return (*findings, HealthFinding(Level.FAILED, reason, advice=fix))
+                return (*findings, _failure(title, error))
             findings.append(HealthFinding(Level.OK, f"{title}: {result}"))
     return tuple(findings)
+
+
+def _failure(title: str, error: LabtoolError) -> HealthFinding:
+    reason = ": ".join(filter(None, (title, error.what, error.cause)))
+    fix = "try other flags with --settings FILE, or one minor version at a time"
+    if isinstance(error, NoSpaceError):
+        fix = "shrink the database or raise its quota first"
+    return HealthFinding(Level.FAILED, reason, advice=fix)
 
 
 def _action(old: Version, new: Version) -> str:

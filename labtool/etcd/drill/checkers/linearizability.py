@@ -46,6 +46,8 @@ class SearchResult:
 
 # A hashable register state. None means that the key is absent.
 _State = object
+# (base, mask, taken, state), which `_Search` describes. A plain tuple is faster than a class.
+_Position = tuple[int, int, int, _State]
 
 
 def linearize(operations: Sequence[Operation], deadline: float) -> SearchResult:
@@ -85,8 +87,11 @@ class _Search:
     """The search for a linear order of one key's operations.
 
     Operations with a known outcome are sorted by start time. A position in the search is a tuple:
-    the index of the first pending operation, a bit mask of the linearized operations after it, a
-    bit mask of the unknown operations used, and the register's state.
+
+        base: the index of the first pending operation.
+        mask: a bit for each linearized operation from `base` on.
+        taken: a bit for each operation with an unknown outcome that was used.
+        state: the register's state.
     """
 
     def __init__(self, operations: Sequence[Operation]) -> None:
@@ -148,10 +153,9 @@ class _Search:
             order.append(operation)
             if len(order) > len(best):
                 best, best_position = order.copy(), after
-        stuck = (
-            self.known[i] for i in self._ready_operations(best_position[0], best_position[1])[0]
-        )
-        return SearchResult(Verdict.NO, tuple(best), tuple(stuck))
+        base, mask, _, _ = best_position
+        stuck, _ = self._ready_operations(base, mask)
+        return SearchResult(Verdict.NO, tuple(best), tuple(self.known[index] for index in stuck))
 
     def _ready_operations(self, base: int, mask: int) -> tuple[list[int], float]:
         """Return the indexes of the pending known operations that no pending operation precedes.
@@ -172,9 +176,7 @@ class _Search:
             indexes.pop()
         return indexes, earliest
 
-    def _successors(
-        self, position: tuple[int, int, int, _State]
-    ) -> Iterator[tuple[Operation, tuple[int, int, int, _State]]]:
+    def _successors(self, position: _Position) -> Iterator[tuple[Operation, _Position]]:
         """Yield each operation that may come next, with the position after it.
 
         Operations with an unknown outcome come last, because they are needed only if no known one

@@ -19,7 +19,9 @@ from labtool.etcd.drill.checkers.observations import (
 from labtool.etcd.drill.checkers.revisions import contradictions
 from labtool.etcd.drill.checkers.violations import Guarantee, Violation
 
-_REVOKED_BY_FORMER_LEADER, _PARTLY_REJECTED = 15247, 18667
+# The numbers of published bugs in known_bugs.yaml.
+_REVOKED_BY_FORMER_LEADER = 15247
+_PARTLY_REJECTED = 18667
 
 
 def check(observed: Observations) -> Iterator[Violation]:

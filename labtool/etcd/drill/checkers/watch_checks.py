@@ -16,8 +16,11 @@ from labtool.etcd.drill.checkers.history import serialize
 from labtool.etcd.drill.checkers.observations import Observations, Watch
 from labtool.etcd.drill.checkers.violations import Guarantee, Violation
 
-_EARLY_PROGRESS, _REPLAY_AFTER_SNAPSHOT = 15220, 15271
-_COMPACTED_DELETION, _FUTURE_AFTER_SNAPSHOT = 18089, 20221
+# The numbers of published bugs in known_bugs.yaml.
+_EARLY_PROGRESS = 15220
+_REPLAY_AFTER_SNAPSHOT = 15271
+_COMPACTED_DELETION = 18089
+_FUTURE_AFTER_SNAPSHOT = 20221
 
 
 def check(observed: Observations) -> Iterator[Violation]:
@@ -123,10 +126,10 @@ def _disorder(watch: Watch, *, restored: bool) -> Iterator[Violation]:
 
 def _split_revisions(watch: Watch) -> Iterator[Violation]:
     """Check that all events of a transaction arrive together."""
-    keys: dict[int, set[str]] = {}
+    keys: dict[int, set[str]] = {}  # those of earlier responses, by revision
     for response in watch.responses:
         for event in response.events:
-            if event.key not in keys.get(event.revision, {event.key}):
+            if event.revision in keys and event.key not in keys[event.revision]:
                 yield Violation(
                     Guarantee.WATCH_ATOMIC,
                     f"{watch} split revision {event.revision} over two responses",

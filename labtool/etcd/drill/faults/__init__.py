@@ -169,7 +169,8 @@ def move_leader(injector: FaultInjector, members: Sequence[str]) -> None:
 
 
 def _kill_majority(injector: FaultInjector) -> FaultContext:
-    leader_first = sorted(injector.names, key=leader_of(injector).__ne__)
+    leader = leader_of(injector)
+    leader_first = sorted(injector.names, key=lambda name: name != leader)
     return _killed(injector, leader_first[: quorum_size(len(leader_first))])
 
 
@@ -247,9 +248,9 @@ REHEARSAL = ("X2", "X3", "X4", "X15", "X16", "X17")
 
 def runbook(size: int) -> tuple[str, ...]:
     """Return the default faults for the user's data. X9 is last because it shrinks the database."""
-    return (
-        ("X1", "X2", "X3", "X4", "X7", "X10", "X9") if size >= FAULT_TOLERANT_SIZE else ("X2", "X9")
-    )
+    if size < FAULT_TOLERANT_SIZE:
+        return ("X2", "X9")
+    return ("X1", "X2", "X3", "X4", "X7", "X10", "X9")
 
 
 def find(name: str) -> Fault:

@@ -31,6 +31,7 @@ _CHUNK, _IN_FLIGHT = 65536, 4096
 _RETRANSMIT_SECONDS = 0.2
 # Identifying a connection is costly, so a rejection is delayed to slow down a member's retries.
 _REJECT_SECONDS = 5.0
+_BLOCKED_POLL_SECONDS = 0.05
 
 _Link = tuple[str, ...]
 _Stream = tuple[asyncio.StreamReader, asyncio.StreamWriter]
@@ -80,13 +81,13 @@ class Proxy:
         relay = asyncio.create_task(self._relay(link, front, back))
         samples, end = [], time.monotonic() + seconds
         while (sent := time.monotonic()) < end:
-            for sender, receiver in ((near, far), (far, near)):
-                sender[1].write(b".")
-                await receiver[0].read(1)
+            for (_, writer), (reader, _) in ((near, far), (far, near)):
+                writer.write(b".")
+                await reader.read(1)
             samples.append(time.monotonic() - sent)
             await asyncio.sleep(0.02)
-        near[1].close()
-        far[1].close()
+        for _, writer in (near, far):
+            writer.close()
         await relay
         return samples
 
@@ -106,8 +107,13 @@ class Proxy:
         writer.close()
 
     async def _relay(self, link: _Link, front: _Stream, back: _Stream) -> None:
+        """Copy data in both directions between a connecting member and the one that it calls."""
+        front_reader, front_writer = front
+        back_reader, back_writer = back
+        reverse_link = link[::-1]
         await asyncio.gather(
-            self._copy(link, front[0], back[1]), self._copy(link[::-1], back[0], front[1])
+            self._copy(link, front_reader, back_writer),
+            self._copy(reverse_link, back_reader, front_writer),
         )
 
     async def _copy(
@@ -132,15 +138,21 @@ class Proxy:
         self, link: _Link, queue: asyncio.Queue[tuple[float, bytes]], writer: asyncio.StreamWriter
     ) -> None:
         """Write each queued chunk when it is due. An empty chunk ends the stream."""
-        while (item := await queue.get())[1]:
-            due, data = item
-            # Wait until the link is not blocked and the data is due.
-            while (wait := 0.05 if link in self._blocked else due - time.monotonic()) > 0:  # noqa: ASYNC110
+        while True:
+            due, data = await queue.get()
+            if not data:
+                return
+            while (wait := self._seconds_to_wait(link, due)) > 0:  # noqa: ASYNC110
                 await asyncio.sleep(wait)
             if not writer.is_closing():
                 with suppress(OSError):
                     writer.write(data)
                     await writer.drain()
+
+    def _seconds_to_wait(self, link: _Link, due: float) -> float:
+        if link in self._blocked:
+            return _BLOCKED_POLL_SECONDS
+        return due - time.monotonic()
 
     def _owner(self, source: int, target: int) -> str:
         """Return the member that opened a connection between two ports; empty for others."""

@@ -211,13 +211,20 @@ class LocalCluster:
 
 def _start_from(seed: Seed, local: LocalCluster) -> Seed:
     """Restore and start the members, then remove what would keep the drill's clients out."""
-    start_time, changes = time.monotonic(), []
+    start_time = time.monotonic()
     local.install(seed.file)
     installed = time.monotonic() - start_time
     for member in local.members:
         member.start()
     local.wait(Client.alarms)  # unlike a read, this works during a CORRUPT alarm
     seconds = time.monotonic() - start_time
+    changes = _admit_clients(local)
+    return replace(seed, seconds=seconds, etcdutl_seconds=installed, changes=changes)
+
+
+def _admit_clients(local: LocalCluster) -> tuple[str, ...]:
+    """Disable authentication and disarm all alarms. Return a sentence for each change."""
+    changes = []
     first = local.members[0]
     with local.target.client(first.client_url) as client:
         try:
@@ -232,7 +239,7 @@ def _start_from(seed: Seed, local: LocalCluster) -> Seed:
             client.disarm(alarm)
     if kinds := " and ".join(sorted({alarm.kind for alarm in alarms})):
         changes.append(f"The drill disarmed {kinds} in its copy; do so after a real restore too")
-    return replace(seed, seconds=seconds, etcdutl_seconds=installed, changes=tuple(changes))
+    return tuple(changes)
 
 
 @contextmanager
@@ -260,11 +267,12 @@ def cluster(  # noqa: PLR0913 - each describes the cluster
     names = [f"n{i + 1}" for i in range(size)] if isinstance(size, int) else size
     # Each member has three ports: for clients, for its proxy, and for peer traffic from that proxy.
     ports = _free_ports(3 * len(names))
+    client_ports, proxy_ports, peer_ports = ports[0::3], ports[1::3], ports[2::3]
     members = tuple(
         LocalMember(
             name=name,
-            client_url=f"https://{HOST}:{ports[3 * i]}",
-            peer_url=f"https://{HOST}:{ports[3 * i + 1]}",
+            client_url=f"https://{HOST}:{client_ports[i]}",
+            peer_url=f"https://{HOST}:{proxy_ports[i]}",
             directory=private_dir(directory / f"n{i + 1}"),
             binary=binary,
             stallable=stallable,
@@ -273,11 +281,11 @@ def cluster(  # noqa: PLR0913 - each describes the cluster
     )
     initial_cluster = ",".join(f"{m.name}={m.peer_url}" for m in members)
     proxy_settings = {
-        m.name: (ports[3 * i + 1], ports[3 * i + 2], m.pid_file) for i, m in enumerate(members)
+        m.name: (proxy_ports[i], peer_ports[i], m.pid_file) for i, m in enumerate(members)
     }
-    for member in members:
+    for member, peer_port in zip(members, peer_ports, strict=True):
         issue_certificates(member, authority)
-        listen_url = f"https://{HOST}:{proxy_settings[member.name][1]}"
+        listen_url = f"https://{HOST}:{peer_port}"
         member.flags = [*_flags(member, listen_url, initial_cluster, directory / "ca.crt"), *flags]
     tls = ClientTLS(directory / "ca.crt", directory / "client.crt", directory / "client.key")
     links = Links(proxy_settings)

@@ -9,7 +9,7 @@ import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass
-from functools import cached_property, partial
+from functools import cached_property
 from itertools import permutations
 from pathlib import Path
 from typing import TypeVar
@@ -113,13 +113,17 @@ class LocalInjector:
         """Restart all members with another quota. If a flag is repeated, etcd uses the last."""
         flag = f"--quota-backend-bytes={quota}"
 
-        def restart(change: Callable[[list[str], str], None], member: LocalMember) -> None:
+        def restart_with_flag(member: LocalMember) -> None:
             member.stop()
-            change(member.flags, flag)
+            member.flags.append(flag)
             member.start()
 
-        add, remove = (partial(restart, change) for change in (list.append, list.remove))
-        return self._on_members(self.names, add, remove)
+        def restart_without_flag(member: LocalMember) -> None:
+            member.stop()
+            member.flags.remove(flag)
+            member.start()
+
+        return self._on_members(self.names, restart_with_flag, restart_without_flag)
 
     @contextmanager
     def wipe(self, name: str) -> Iterator[None]:

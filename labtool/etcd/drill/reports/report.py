@@ -125,7 +125,8 @@ def facts(series: DrillSeries) -> Iterator[tuple[str, str]]:
     """Yield the labeled results that follow the table of faults."""
     result = series.runs[0]
     yield "etcd", " and ".join(result.versions)
-    yield from runbook(result) if result.seed else ()
+    if result.seed:
+        yield from runbook(result)
     yield "Write p99", f"{_write_p99(result)} without faults"
     # An unforced election is one that happened before any fault was injected.
     yield "Unforced elections", f"{result.unforced_elections} in {result.baseline_seconds:.0f} s"
@@ -231,7 +232,8 @@ def _data_loss_problems(result: DrillResult, loss: DataLossError) -> list[tuple[
     writes = [f"{w.key} = {w.value}, acknowledged at revision {w.revision}" for w in loss.lost]
     if len(writes) > _LISTED_WRITES:
         omitted = len(writes) - _LISTED_WRITES
-        writes[_LISTED_WRITES - 1 : -1] = [f"... {omitted} more; the JSON report lists them all"]
+        note = f"... {omitted} more; the JSON report lists them all"
+        writes = [*writes[: _LISTED_WRITES - 1], note, writes[-1]]
     evidence = [*writes, *loss.cause.splitlines(), f"to recover: {loss.next_step}"]
     problems = [
         (f"{w.label}: {w.error}", evidence if w.data_loss else [])

@@ -64,10 +64,10 @@ def expand(text: str, variables: Mapping[str, str]) -> str:
         nonlocal size
         if match[0] == "$$":
             return "$"
-        value = variables.get(match[1] or match[2])
-        operator = match[3]
+        bare_name, braced_name, operator, default = match.groups()
+        value = variables.get(bare_name or braced_name)
         if (operator == ":-" and not value) or (operator == "-" and value is None):
-            value = match[4]
+            value = default
         size += len(value or "")
         if size > _MAX_EXPANDED:
             raise ValueError("the variables expand to more than 1 MiB")
@@ -116,15 +116,9 @@ def read(command: Sequence[str], variables: Mapping[str, str]) -> Source:
         applied, ignored = k3s_flags(etcd_args)
         reported = {f"--etcd-arg={item}": item for item in ignored}
         return Source(applied | reported, is_config=True, has_command_line=True)
-    # Find the arguments that name etcd. Its flags follow the first that is not a flag's value.
-    mentions = [
-        index
-        for index, argument in enumerate(arguments)
-        if not argument.startswith("-") and _ETCD.search(argument.rpartition("/")[2])
-    ]
-    if not mentions:
+    start = _etcd_position(arguments)
+    if start is None:
         return Source({})
-    start = next((i for i in mentions if not _takes_value(pairs[i][0])), mentions[0])
     inline = {m[1]: m[2] for m in map(_INLINE_VARIABLE.fullmatch, arguments) if m}
     unknown = {
         argument: argument
@@ -135,6 +129,22 @@ def read(command: Sequence[str], variables: Mapping[str, str]) -> Source:
     environment = etcd_flags.from_environment({**variables, **inline})
     flags = parse_flags(arguments[start + 1 :])
     return Source(environment | flags | unknown, frozenset(flags), has_command_line=True)
+
+
+def _etcd_position(arguments: Sequence[str]) -> int | None:
+    """Return the index of the argument that etcd's flags follow, or None if none names etcd.
+
+    A flag's value, as in `docker run --name etcd IMAGE`, counts only if nothing else names it.
+    """
+    mentions = [
+        index
+        for index, argument in enumerate(arguments)
+        if not argument.startswith("-") and _ETCD.search(argument.rpartition("/")[2])
+    ]
+    for index in mentions:
+        if index == 0 or not _takes_value(arguments[index - 1]):
+            return index
+    return mentions[0] if mentions else None
 
 
 def _takes_value(argument: str) -> bool:

@@ -179,6 +179,19 @@ def _environment_files(
 
 def _unit(text: str, directory: Path) -> Source:
     """Read a unit, a drop-in, or both as `systemctl cat` prints them. See systemd.exec(5)."""
+    values = _unit_directives(text)
+    # A prefix such as `-` tells systemd how to treat a path, and is not part of it.
+    files = [name.removeprefix("-") for name in values["EnvironmentFile"]]
+    from_files, unread = _environment_files(files, directory)
+    assignments = (item.partition("=") for item in values["Environment"])
+    variables = {name: value for name, _, value in assignments} | from_files
+    executable, *arguments = values["ExecStart"] or ["etcd"]
+    source = command_line.read([executable.lstrip("-@+!:"), *arguments], variables)
+    return replace(source, unread=unread, has_command_line=bool(values["ExecStart"]))
+
+
+def _unit_directives(text: str) -> dict[str, list[str]]:
+    """Return the words of the directives that configure etcd. An empty value resets a directive."""
     values: dict[str, list[str]] = {"Environment": [], "EnvironmentFile": [], "ExecStart": []}
     for number, line in _unit_lines(text):
         key, _, value = (part.strip() for part in line.partition("="))
@@ -191,12 +204,7 @@ def _unit(text: str, directory: Path) -> Source:
                 values[key] += command_line.split(value)
             except ValueError as error:
                 raise ValueError(f"line {number}: {key}: {error}") from error
-    files = [name.removeprefix("-") for name in values["EnvironmentFile"]]
-    from_files, unread = _environment_files(files, directory)
-    variables = dict(item.partition("=")[::2] for item in values["Environment"]) | from_files
-    executable, *arguments = values["ExecStart"] or ["etcd"]
-    source = command_line.read([executable.lstrip("-@+!:"), *arguments], variables)
-    return replace(source, unread=unread, has_command_line=bool(values["ExecStart"]))
+    return values
 
 
 def _unit_lines(text: str) -> Iterator[tuple[int, str]]:
@@ -206,7 +214,8 @@ def _unit_lines(text: str) -> Iterator[tuple[int, str]]:
     for number, line in enumerate([*map(str.strip, text.splitlines()), ""], 1):
         if line.startswith(("#", ";")):
             continue
-        first = first if parts else number
+        if not parts:
+            first = number
         parts.append(line.rstrip("\\"))
         if not line.endswith("\\"):
             yield first, " ".join(parts)
