@@ -64,17 +64,23 @@ def lab_spec(save: Save) -> LabSpec:
     changed = {"topology": shape} if len(topology.nodes) > 1 else {"topology": "1-node"}
     values = topology.spec | changed | {"images": topology.images}
     spec = lab_yaml.build(values, f"the configuration in save {save.name}")
+    _require_copyable(save, spec, shape)
+    return spec
+
+
+def _require_copyable(save: Save, spec: LabSpec, shape: str) -> None:
+    topology = save.topology
     planned = plan(spec, host_facts.gather(), used_subnets=(), api_port=0)
     with tarfile.open(catalog.save_dir(save.lab, save.name) / catalog.STATE_ARCHIVE) as state:
         state_files = state.getnames()
+    nodes_differ = {n.name for n in topology.nodes} != {n.name for n in planned.nodes}
     problems = {
         "kubeadm configured the lab (--blank or --stock)": topology.by_kubeadm,
         "images cannot be copied between CRI-O nodes": topology.cri_o_nodes,
         f"the lab was not ready: {'; '.join(save.lacks)}": save.lacks,
         "a scenario was running": "scenario.json" in state_files,
         f"it was saved on {save.machine}": save.machine != platform.machine(),
-        f"its nodes differ from those of a new {shape} lab": {n.name for n in topology.nodes}
-        != {n.name for n in planned.nodes},
+        f"its nodes differ from those of a new {shape} lab": nodes_differ,
     }
     if reasons := [reason for reason, applies in problems.items() if applies]:
         raise UsageError(
@@ -82,7 +88,6 @@ def lab_spec(save: Save) -> LabSpec:
             cause="\n".join(reasons),
             next_step="save a healthy lab that labtool manages, and let scenarios add the faults",
         )
-    return spec
 
 
 def _directory(name: str) -> Path:

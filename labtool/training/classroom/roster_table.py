@@ -18,6 +18,7 @@ _NAME_PART = re.compile(
     "|имя|фамилия|отчество"
 )
 _ONLY_COLUMN = re.compile("email(address)?|username|login|participants?|attendees?")
+# The label of a summary row, such as "Grand total" or "Number of students: 12".
 _SUMMARY = re.compile(
     r"((grand |sub)?totals?|(class |overall )?average|number of|gesamt|summe|итого|всего)"
     r"([\W\d]|students?|participants?|attendees?|rows?|records?|count|enrolled|студент\w*)*",
@@ -87,14 +88,20 @@ def _has_several_columns(row: _Row) -> bool:
 def _rows(lines: list[str], start: int) -> Iterator[_Row]:
     """Parse the rows from a line number on, with the delimiter of the first one."""
     remaining = [f"{line}\n" for line in lines[start - 1 :]]
-    first = re.sub('"[^"]*"', "", "".join(remaining)).strip().partition("\n")[0]
-    reader = csv.reader(remaining, delimiter=max("\t;,", key=first.count), skipinitialspace=True)
+    reader = csv.reader(remaining, delimiter=_delimiter("".join(remaining)), skipinitialspace=True)
     line, after_gap = start, False
     for cells in reader:
         row = _Row(line, cells, after_gap)
         if row.values:
             yield row
         line, after_gap = start + reader.line_num, not row.values
+
+
+def _delimiter(text: str) -> str:
+    """Return the most frequent delimiter in the first row, outside quotation marks."""
+    unquoted = re.sub('"[^"]*"', "", text)
+    first_row, _, _ = unquoted.strip().partition("\n")
+    return max("\t;,", key=first_row.count)
 
 
 def _all_rows(lines: list[str], start: int) -> list[_Row]:
@@ -141,16 +148,19 @@ def _may_be_title(row: _Row) -> bool:
 
 
 def _name_columns(header: list[str]) -> list[int]:
+    """Return the index of the column with the full name, or else those with its parts."""
     titles = [re.sub(r"[^\w#№]|_", "", cell.casefold()) for cell in header]
     if _ONLY_COLUMN.fullmatch(",".join(titles).rstrip(",")):
         return [0]
     full = [n for n, title in enumerate(titles) if _FULL_NAME.fullmatch(title)]
+    if full:
+        return [full[0]]
     parts = [n for n, title in enumerate(titles) if _NAME_PART.fullmatch(title)]
     # In GitHub Classroom, `name` is optional. Beside one part of a name, it is the other part.
     plain = "identifier" if titles[:2] == ["identifier", "githubusername"] else "name"
     if plain in titles and len(parts) <= 1:
         parts.append(titles.index(plain))
-    return full[:1] or sorted(parts)
+    return sorted(parts)
 
 
 def _read_table(lines: list[str], header: _Row) -> Names:

@@ -67,7 +67,10 @@ class BuiltInCourse(ABC):
         root, helpers = self._directory, self._script()
         assets = tuple(
             Asset(
-                f"files/{file.name}", 0, f"/{self.name}/{file.name}", "" if file.suffix else "755"
+                file=f"files/{file.name}",
+                host=0,
+                target=f"/{self.name}/{file.name}",
+                chmod="" if file.suffix else "755",  # a file without a suffix is a program
             )
             for file in sorted((root / "files").iterdir())
         )
@@ -78,12 +81,7 @@ class BuiltInCourse(ABC):
                 lesson=number,
                 directory=root,
                 assets=assets,
-                pages=tuple(
-                    replace(page, verify=replace(page.verify, text=helpers + page.verify.text))
-                    if page.verify
-                    else page
-                    for page in scenario.pages
-                ),
+                pages=tuple(_with_helpers(page, helpers) for page in scenario.pages),
             )
             for number, scenario in enumerate(catalog.load(root).scenarios, start=1)
         )
@@ -164,3 +162,10 @@ class BuiltInCourse(ABC):
         if stopped := [node for node in topology.nodes if states[node.name] != "running"]:
             provider.start(topology, stopped)
         self._run(topology, provider, "cleanup.sh")
+
+
+def _with_helpers(page: Page, helpers: str) -> Page:
+    """Put the course's shell functions before a page's verify script."""
+    if not page.verify:
+        return page
+    return replace(page, verify=replace(page.verify, text=helpers + page.verify.text))

@@ -78,12 +78,14 @@ class ByHand(BuiltInCourse):
 
     def suggested(self, topology: Topology, provider: Provider) -> Scenario:
         number, unfinished = self._position(topology, provider)
-        return self.lessons[max(number - unfinished, 0) % len(self.lessons)]
+        completed = max(number - 1, 0) if unfinished else number
+        return self.lessons[completed % len(self.lessons)]  # the first follows the last
 
     def question(self, topology: Topology, provider: Provider, lesson: Scenario) -> str:
         self.require_suitable(topology, lesson)
-        keeps_work = {(0, False), (lesson.lesson - 1, False)}
-        return "" if self._position(topology, provider) in keeps_work else REBUILD_QUESTION
+        number, unfinished = self._position(topology, provider)
+        keeps_work = not unfinished and number in {0, lesson.lesson - 1}
+        return "" if keeps_work else REBUILD_QUESTION
 
     def set_up(self, topology: Topology, provider: Provider, lesson: Scenario, step: Step) -> None:
         earlier = self.lessons[: lesson.lesson - 1]

@@ -76,17 +76,28 @@ class Course:
         path = Path(directory)
         own_id = loader.id_below(path.parent, path) if key == directory else key
         candidates = self.by_own_id.get(own_id, [])
-        if not (candidates and directory):
-            return [scenario.id for scenario in candidates] or [key]
+        if not candidates:
+            return [key]
+        if not directory:
+            return [scenario.id for scenario in candidates]
+        match = self._scenario_at(directory, candidates)
+        return [match.id if match else directory]
+
+    def _scenario_at(self, directory: str, candidates: list[Scenario]) -> Scenario | None:
+        """Return the candidate that is, or once was, in this directory."""
+        path = Path(directory)
         if self.original and path.is_relative_to(self.original):
             path = self.directory / path.relative_to(self.original)
         if loader.is_scenario(path):
-            matches = [s for s in candidates if s.directory == Path(os.path.realpath(path))]
-        else:  # the course was moved
-            ends = {f"/{s.directory.relative_to(self.directory)}": s for s in candidates}
-            by_length = sorted(ends, key=len, reverse=True)
-            matches = [ends[end] for end in by_length if end == "/." or directory.endswith(end)]
-        return [matches[0].id if matches else directory]
+            real_path = Path(os.path.realpath(path))
+            return next((s for s in candidates if s.directory == real_path), None)
+        # The course was moved, so compare only the paths below it, the longest first.
+        by_suffix = {f"/{s.directory.relative_to(self.directory)}": s for s in candidates}
+        for suffix in sorted(by_suffix, key=len, reverse=True):
+            is_course_root = suffix == "/."
+            if is_course_root or directory.endswith(suffix):
+                return by_suffix[suffix]
+        return None
 
 
 def load(path: Path) -> Course:

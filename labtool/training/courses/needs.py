@@ -16,11 +16,14 @@ from labtool.training.courses import files
 from labtool.training.courses.model import NODE_NAMES, CourseError, Scenario
 
 _MAX_LINE = 2000
+# An image's name, unless a variable or a placeholder completes it, as in `nginx:$TAG`.
 _NAME = r"""["'`]?([a-z0-9][\w./:@-]*)(?![\w./:@$<{-])"""
 _IMAGES = (
+    # YAML, such as `- image: nginx` and `{name: web, image: "nginx"}`.
     re.compile(rf"""(?:^[ \t-]*|[{{,] ?)["']?image["']?: +{_NAME}["']?\s*(?:$|[#,}}])"""),
     re.compile(rf'"image":{_NAME}'),
     re.compile(rf"--image[= ]{_NAME}"),
+    # `kubectl set image deployment/web web=nginx`
     re.compile(rf"\bset image \S+ (?:\S+ )*?[\w*-]+={_NAME}"),
     # Task descriptions, such as "use the image `nginx:1.25`" and "the `nginx` image".
     re.compile(rf"\b[Ii]mage\b[*: ]*(?=`){_NAME}`"),
@@ -34,6 +37,7 @@ _INTERNAL_HOST = re.compile(
     r"(^|\.)(local|svc|internal|test|example|invalid|default|localhost|example\.(com|org|net))$"
 )
 _PUBLIC_HOST = re.compile(r"\.(com|org|net|io|dev|sh|co|ai|app|cloud|run|info|me|[a-z]{2})$")
+# The tool and its first package, as in `apt-get -q install -y jq`.
 _PACKAGES = re.compile(
     r"\b(apt|apt-get|snap|pip3?|npm|go|krew)(?: +-[\w-]+)* +install\b"
     r"(?: +-[\w-]+)* +([a-z][\w./@-]*)"
@@ -44,6 +48,7 @@ _PROGRAMS = (
     "falco flux gcc git go helm istioctl jq kube-bench kubeadm kubectx kubens kustomize make "
     "nerdctl npm pip pip3 podman python rsync runsc snap strace syft tmux trivy yq bc"
 )
+# One of them at the start of a command, as in `| jq .` and `sudo helm list`, but not `go = 1`.
 _PROGRAM = re.compile(
     rf"(?:^|[|;&(`]|\bsudo |\bif |\bthen |\bdo )[ \t!]*({'|'.join(_PROGRAMS.split())})(?= +[^ =:])"
 )
@@ -113,7 +118,7 @@ def _code_in_markdown(text: str) -> Iterator[str]:
 
 def _images(lines: Iterable[str]) -> Iterator[str]:
     for line in lines:
-        if "mage" not in line and "`" not in line:
+        if "mage" not in line and "`" not in line:  # a shortcut; "mage" covers Image and image
             continue
         for name in (name for pattern in _IMAGES for name in pattern.findall(line)):
             with suppress(ValueError):  # not a name that can be preloaded

@@ -207,17 +207,13 @@ def check(runner: Runner, name: str | None = None, *, language: str = "") -> Che
     outcome = runner.verify(page, limit, language or attempt.language)
     if outcome.code == 0 and scenario.lesson:
         failure = lessons.course_of(scenario.id).complete_check(topology, provider, scenario, page)
-        outcome = replace(outcome, code=1, output=failure) if failure else outcome
+        if failure:
+            outcome = replace(outcome, code=1, output=failure)
     if outcome.code != 0:
         output, timed_out = outcome.output, outcome.code is None
         if timed_out:
             output = f"{output}\n{outcome.file} timed out after {limit:g} s".strip()
-        english = replace(attempt, language="en").scenario.page(page.name)
-        failed_check.record(
-            topology.name,
-            lambda code: f"{page.name}. {english.in_language(code).title}",
-            output.strip().split("\n")[lessons.course_for(topology).cause_line],
-        )
+        _record_failure(topology, attempt, page, output)
         return CheckResult(page, passed=False, timed_out=timed_out, output=output)
 
     def record(stored: Attempt) -> Attempt:
@@ -227,6 +223,17 @@ def check(runner: Runner, name: str | None = None, *, language: str = "") -> Che
     failed_check.clear(topology.name)
     attempts.update(topology.name, record)
     return CheckResult(page, passed=True, output=outcome.output)
+
+
+def _record_failure(topology: Topology, attempt: Attempt, page: Page, output: str) -> None:
+    """Store the step's title in each language, and the cause, for the trainer of a class."""
+    english = replace(attempt, language="en").scenario.page(page.name)
+    lines = output.strip().split("\n")
+    failed_check.record(
+        topology.name,
+        lambda language: f"{page.name}. {english.in_language(language).title}",
+        lines[lessons.course_for(topology).cause_line],
+    )
 
 
 def advance(
@@ -256,7 +263,7 @@ def _record_if_solved(attempt: Attempt, scenario: Scenario) -> Attempt:
     required, done = (graded, attempt.passed) if graded else (scenario.pages, attempt.opened)
     if attempt.solved or any(page.name not in done for page in required):
         return attempt
-    seconds = max(seconds_since(attempt.began), 0.001)
+    seconds = max(seconds_since(attempt.began), 0.001)  # 0 would mean unsolved
     has_unique_id = scenario.lesson or loader.repository(scenario.directory)
     directory = "" if has_unique_id else str(scenario.directory)
     progress.record(scenario.id, seconds, hints=0, lab=attempt.lab, directory=directory)

@@ -30,6 +30,8 @@ cd /root
 """
 _OUTPUT_BYTES = 16_000
 _TIMED_OUT = "timeout"
+_NO_LIMIT_SECONDS = 1 << 30
+# First lines such as `#!/usr/bin/env python3` and `#!/bin/bash -eu`.
 _OTHER_INTERPRETER = re.compile(r"#!.*\b(python|perl|ruby|node)[\d.]*\b")
 _SHELL_OPTIONS = re.compile(r"#!.*sh[ \t]+(-[euxv]+)[ \t]*$", re.MULTILINE)
 _ENDS_SHELL = re.compile(r"\b(exit|exec|trap|set\s+-\w*[euo])")
@@ -65,7 +67,8 @@ def command(page: Page, kind: ScriptKind) -> str:
     if _OTHER_INTERPRETER.match(text):
         return path(page, kind)
     options = _SHELL_OPTIONS.match(text)
-    return " ".join(["bash", *(options.groups() if options else ()), path(page, kind)])
+    shell = f"bash {options[1]}" if options else "bash"
+    return f"{shell} {path(page, kind)}"
 
 
 def terminal_command(page: Page) -> str:
@@ -129,7 +132,8 @@ class Runner:
             if time.monotonic() >= deadline:
                 break
             progress(outcome.output.rpartition("\n")[2][:100] or outcome.file)
-            time.sleep(pause := min(pause * 1.5, 1))
+            pause = min(pause * 1.5, 1)
+            time.sleep(pause)
         return outcome
 
     def verify(self, page: Page, seconds: float, language: str) -> ScriptResult:
@@ -158,7 +162,7 @@ def _job(page: Page, kind: ScriptKind, seconds: float | None, log: str, status: 
     return (
         f"mkdir -p {LOG_DIRECTORY}; SECONDS=0; "
         f"setsid -w {limit}bash -c {inner} {status} </dev/null >{log} 2>&1; code=$?; "
-        f"[ $SECONDS -lt {int(seconds or 1 << 30)} ] || code={_TIMED_OUT}; "
+        f"[ $SECONDS -lt {int(seconds or _NO_LIMIT_SECONDS)} ] || code={_TIMED_OUT}; "
         f"[ -s {status} ] || echo $code >{status}"
     )
 
@@ -167,13 +171,20 @@ def _report(log: str, status: str) -> str:
     return f'echo "$(cat {status} 2>/dev/null)"; tail -c {_OUTPUT_BYTES} {log} 2>/dev/null; true'
 
 
+def _state(status: str) -> Literal["running", "exited", "timed out"]:
+    """Interpret a status file, which is empty until it has an exit code or `_TIMED_OUT`."""
+    if not status:
+        return "running"
+    return "exited" if status.isdecimal() else "timed out"
+
+
 def _parse(page: Page, kind: ScriptKind, report: str) -> ScriptResult:
     status, _, output = report.partition("\n")
     code = int(status) if status.isdecimal() else None
     return ScriptResult(
         kind=kind,
         file=files.printable(page.scripts[kind].file),
-        state="exited" if code is not None else "timed out" if status else "running",
+        state=_state(status),
         code=code,
         output=files.printable(output).strip(),
         log=_log(page, kind),

@@ -139,15 +139,17 @@ def _prepare(runner: ScriptRunner, scenario: Scenario, attempt: Attempt) -> Atte
     lasting = _lasting_checks(runner, scenario)
     for step in scenario.prepare:
         runner.run_step(step)
-    backups = tuple(
-        {node.name: runner.pack(node, fault.files) for node in runner.nodes(fault.where)}
-        if fault.files
-        else {}
-        for fault in scenario.reverted
-    )
+    backups = tuple(_back_up(runner, fault) for fault in scenario.reverted)
     # Record which checks pass before the faults are injected; reset waits for them to pass again.
     passing = tuple(n for n in lasting if _passes(runner, scenario.checks[n]))
     return replace(attempt, kept=backups, held=passing, uids=_uids(runner, scenario.keeps))
+
+
+def _back_up(runner: ScriptRunner, fault: Cleanup) -> dict[str, str]:
+    """Return an archive of the files that a fault changes, by node name."""
+    if not fault.files:
+        return {}
+    return {node.name: runner.pack(node, fault.files) for node in runner.nodes(fault.where)}
 
 
 def _lasting_checks(runner: ScriptRunner, scenario: Scenario) -> list[int]:
@@ -195,7 +197,8 @@ def _wait_for_symptom(
     seen, output = 0, ""
     for _ in poll(SYMPTOM_SECONDS * runner.topology.patience, every=1):
         result = runner.run(node, symptom.shows, CHECK_SECONDS)
-        seen, output = (seen + 1 if result.code == 0 else 0), result.output
+        seen = seen + 1 if result.code == 0 else 0
+        output = result.output
         step.update(f"seen {seen} of {REQUIRED_SIGHTINGS} times")
         if seen == REQUIRED_SIGHTINGS:
             return
@@ -216,10 +219,14 @@ def check(topology: Topology, provider: Provider, attempt: Attempt) -> list[Chec
     if attempt.uids:
         results.append(_check_protected_objects(runner, attempt.uids))
     # Most scripts cannot tell a failed request from a wrong answer.
-    if unready := unready or grading.unready_api_servers(runner, attempt.api_servers):
-        unknown = CheckState.UNKNOWN, f"the API server on {unready[0]} is not ready"
+    # So a failure counts only if the API servers were ready both before and after the checks.
+    if not unready:
+        unready = grading.unready_api_servers(runner, attempt.api_servers)
+    if unready:
+        reason = f"the API server on {unready[0]} is not ready"
         results = [
-            r if r.state is CheckState.PASSED else CheckResult(r.check, *unknown) for r in results
+            r if r.state is CheckState.PASSED else CheckResult(r.check, CheckState.UNKNOWN, reason)
+            for r in results
         ]
     if failed := next((r for r in results if r.state is not CheckState.PASSED), None):
         failed_check.record(topology.name, failed.claim_in, failed.detail)
@@ -275,14 +282,7 @@ def _undo(runner: ScriptRunner, scenario: Scenario, attempt: Attempt) -> None:
     for number in reversed(range(len(scenario.reverted))):
         # There is no backup if the setup failed, or if the author has since added a fault.
         backup = attempt.kept[number] if number < len(attempt.kept) else {}
-        fault = scenario.reverted[number]
-
-        def revert(node: Node, fault: Cleanup = fault, backup: dict[str, str] = backup) -> None:
-            changed = node.name in backup and runner.unpack(node, backup[node.name])
-            if fault.undo:
-                runner.run_checked(node, f"CHANGED={int(changed)}\n{fault.undo}")
-
-        parallel.each(revert, runner.existing_nodes(fault.where))
+        _revert(runner, scenario.reverted[number], backup)
     if scenario.blank:
         parallel.each(
             lambda node: runner.run_checked(node, "reset_node"), runner.existing_nodes("nodes")
@@ -292,6 +292,17 @@ def _undo(runner: ScriptRunner, scenario: Scenario, attempt: Attempt) -> None:
             runner.run_checked(node, 'rm -rf "/srv/${NS:?}"')
     if scenario.has_namespace:
         runner.run_checked(runner.topology.masters[0], _DELETE_NAMESPACE)
+
+
+def _revert(runner: ScriptRunner, fault: Cleanup, backup: dict[str, str]) -> None:
+    """Restore a fault's files and run its `undo` script, on each of its nodes."""
+
+    def revert_on(node: Node) -> None:
+        changed = node.name in backup and runner.unpack(node, backup[node.name])
+        if fault.undo:
+            runner.run_checked(node, f"CHANGED={int(changed)}\n{fault.undo}")
+
+    parallel.each(revert_on, runner.existing_nodes(fault.where))
 
 
 def _baseline_checks(runner: ScriptRunner, scenario: Scenario, attempt: Attempt) -> list[TaskCheck]:
@@ -304,11 +315,8 @@ def _wait_for_recovery(runner: ScriptRunner, checks: Sequence[TaskCheck], step: 
     """Wait until the checks that passed before the faults were injected pass again."""
     pending = list(checks)
     for _ in poll(RESET_SECONDS * runner.topology.patience, every=1):
-        failing = [
-            outcome
-            for item in pending
-            if (outcome := grading.run_check(runner, item)).state is not CheckState.PASSED
-        ]
+        results = [grading.run_check(runner, item) for item in pending]
+        failing = [result for result in results if result.state is not CheckState.PASSED]
         pending = [result.check for result in failing if result.check]
         if checks:
             step.update(f"{len(checks) - len(pending)} of {len(checks)} checks passed")

@@ -43,7 +43,7 @@ _TRAITS: dict[Trait, tuple[Callable[[Topology], bool], str]] = {
     "cri-o": (lambda lab: lab.masters[0] in lab.cri_o_nodes, "containerd on m1"),
     "not stock": (lambda lab: not lab.spec.get("stock"), "kubeadm's default settings"),
     "vm": (
-        lambda lab: any(lab.capabilities(node).virtual_hardware for node in lab.workers[:1]),
+        lambda lab: bool(lab.workers) and lab.capabilities(lab.workers[0]).virtual_hardware,
         "no VM as its first worker",
     ),
     "network policies": (
@@ -176,21 +176,28 @@ class ScriptRunner:
         shortfalls = [
             f"{n} of {minimum} {kind}" for kind, (n, minimum, _) in counts.items() if n < minimum
         ]
+        if shortfalls:
+            return shortfalls
         existing = {lab.default_name(node) for node in lab.nodes}
-        names = [
-            f"{ROLE_LAYOUT[role][0]}{n}"
-            for _, minimum, role in counts.values()
-            for n in range(1, minimum + 1)
-        ]
-        absent = [f"no node named {name}" for name in names if name not in existing]
-        return shortfalls or absent or self._renamed_nodes(scenario)
+        expected = []
+        for _, minimum, role in counts.values():
+            prefix = ROLE_LAYOUT[role][0]
+            expected += [f"{prefix}{number}" for number in range(1, minimum + 1)]
+        absent = [f"no node named {name}" for name in expected if name not in existing]
+        return absent or self._renamed_nodes(scenario)
 
     def _renamed_nodes(self, scenario: Scenario) -> list[str]:
         """Describe the nodes whose default names the scenario's texts or scripts depend on."""
         lab = self.topology
-        renamed = {d: n.name for n in lab.nodes if (d := lab.default_name(n)) != n.name}
-        words = set(_words(scenario.model_dump())) if renamed else set()
-        return [f"a node named {name} instead of {d}" for d, name in renamed.items() if d in words]
+        renamed = {lab.default_name(n): n.name for n in lab.nodes if lab.default_name(n) != n.name}
+        if not renamed:
+            return []
+        words = set(_words(scenario.model_dump()))
+        return [
+            f"a node named {name} instead of {default}"
+            for default, name in renamed.items()
+            if default in words
+        ]
 
     def run(self, node: Node, script: str, seconds: float = STEP_SECONDS) -> ExecResult:
         """Run a script on a node, with the functions of scenarios/helpers.sh."""

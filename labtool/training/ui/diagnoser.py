@@ -62,22 +62,31 @@ class Diagnoser:
         """
         with self._lock:
             now = self._clock()
-            if self._running and self._running.done():
-                finished, self._running = self._running, None
-                # If the run raised an unexpected error, it is raised here once.
-                self._result, self._finished_at = {}, now
-                self._result, self._finished_at = finished.result()
-                self._result_health = self._started_health
-            if now - self._finished_at > 2 * _MAX_INTERVAL:
-                self._result = {}  # no page was open
-            if snapshot and (health := _health(snapshot)) != self._health:
-                if self._health == self._started_health:
-                    self._first_change_at = now
-                self._health, self._changed_at = health, now
+            self._update_result(now)
+            if snapshot:
+                self._record_health(_health(snapshot), now)
             if not self._running and (force or (snapshot and self._is_due(now))):
                 self._start(now)
             outdated = self._health != self._result_health
             return self._result | {"running": bool(self._running), "outdated": outdated}
+
+    def _update_result(self, now: float) -> None:
+        """Take the result of a finished run, and discard a result that is too old."""
+        if self._running and self._running.done():
+            finished, self._running = self._running, None
+            # These values remain if `result` raises the run's unexpected error.
+            self._result, self._finished_at = {}, now
+            self._result, self._finished_at = finished.result()
+            self._result_health = self._started_health
+        if now - self._finished_at > 2 * _MAX_INTERVAL:
+            self._result = {}  # no page was open
+
+    def _record_health(self, health: object, now: float) -> None:
+        if health == self._health:
+            return
+        if self._health == self._started_health:
+            self._first_change_at = now
+        self._health, self._changed_at = health, now
 
     def _is_due(self, now: float) -> bool:
         if self._started_health is None:

@@ -42,6 +42,8 @@ TAGS = _VOID_TAGS | {
 _ACTIVE_TAGS = {"script", "style", "iframe", "object", "embed", "video", "audio", "svg", "form"}
 # Only their content is kept. Any other tag is shown as text: it is a placeholder such as `<name>`.
 _LAYOUT_TAGS = {"html", "head", "body", "center", "font", "section", "article", "picture", "source"}
+# A URL in the text of these does not become a link.
+_LITERAL_TAGS = {"a", "code", "pre"}
 _TAG = re.compile(r"</?([a-zA-Z][^\s/<>]*)")
 _CLEANER = nh3.Cleaner(
     tags=TAGS,
@@ -61,6 +63,8 @@ _CLEANER = nh3.Cleaner(
     link_rel=None,
 )
 
+# A host's number and port: `{{TRAFFIC_HOST1_80}}`, or Katacoda's
+# `https://[[HOST2_SUBDOMAIN]]-80-[[KATACODA_HOST]].environments.katacoda.com`.
 _TRAFFIC = re.compile(
     r"\{\{TRAFFIC_HOST(\d)_(\d{1,5})\}\}"
     r"|https?://\[\[HOST(\d?)_SUBDOMAIN\]\]-(\d{1,5})-\[\[KATACODA_HOST\]\]"
@@ -128,11 +132,12 @@ class _TreeBuilder(HTMLParser):
         self.content: list[Any] = []
         # The tag of each open element, and the list that receives its children.
         self._open: list[tuple[str, list[Any]]] = [("", self.content)]
-        self._literal = 0
+        self._literal_depth = 0
 
     def handle_starttag(self, tag: str, attrs: list[tuple[str, str | None]]) -> None:
         attributes = {name: value or "" for name, value in attrs}
-        siblings = children = self._open[-1][1]
+        _, siblings = self._open[-1]
+        children = siblings  # the content of an element that is left out goes to its parent
         if snippet := self._snippets.pop(attributes.pop(markdown.PLACEHOLDER, ""), None):
             siblings.append({"snippet": asdict(snippet)})
         elif tag == "img":
@@ -144,18 +149,27 @@ class _TreeBuilder(HTMLParser):
             siblings.append({**node, "children": children})
         if tag not in _VOID_TAGS:
             self._open.append((tag, children))
-            self._literal += tag in {"a", "code", "pre"}
+            if tag in _LITERAL_TAGS:
+                self._literal_depth += 1
 
     def handle_endtag(self, tag: str) -> None:
-        if self._open[-1][0] == tag:
+        open_tag, _ = self._open[-1]
+        if open_tag == tag:
             self._open.pop()
-            self._literal -= tag in {"a", "code", "pre"}
+            if tag in _LITERAL_TAGS:
+                self._literal_depth -= 1
 
     def handle_data(self, data: str) -> None:
-        parts = [data] if self._literal else _BARE_LINK.split(data)
-        for index, part in enumerate(parts):
-            label = [] if part == _SELECTOR else [part]
-            self._open[-1][1].append({**self._link(part), "children": label} if index % 2 else part)
+        _, siblings = self._open[-1]
+        if self._literal_depth:
+            siblings.append(data)
+            return
+        for index, part in enumerate(_BARE_LINK.split(data)):
+            if index % 2 == 0:  # text and links alternate
+                siblings.append(part)
+            else:
+                label = [] if part == _SELECTOR else [part]
+                siblings.append({**self._link(part), "children": label})
 
     def _link(self, href: str) -> Json:
         """Return a link to a port or another site. Relative links would address the web UI."""
@@ -176,19 +190,24 @@ class _TreeBuilder(HTMLParser):
 
     def _image(self, attributes: dict[str, str]) -> Json:
         source = attributes.get("src", "")
-        local = source and not re.match(r"[^/]*:|//", source)
-        sizes = {
-            name: int(match[1])
-            for name in ("width", "height")
-            if (match := re.fullmatch(r"(\d{1,4})(?:px)?", attributes.get(name, "")))
-            or (match := re.search(rf"{name}: ?(\d{{1,4}})px", attributes.get("style", "")))
-        }
-        return {
-            "image": self._find_image(unquote(re.split(r"[?#]", source)[0])) if local else None,
-            "source": source,
-            "alt": attributes.get("alt", ""),
-            **sizes,
-        }
+        is_url = re.match(r"[^/]*:|//", source)
+        image = None
+        if source and not is_url:
+            path = re.split(r"[?#]", source)[0]
+            image = self._find_image(unquote(path))
+        alt = attributes.get("alt", "")
+        return {"image": image, "source": source, "alt": alt, **_pixel_sizes(attributes)}
+
+
+def _pixel_sizes(attributes: dict[str, str]) -> dict[str, int]:
+    """Return an image's width and height, from `width="300"` or else `style="width: 300px"`."""
+    sizes = {}
+    for name in ("width", "height"):
+        in_attribute = re.fullmatch(r"(\d{1,4})(?:px)?", attributes.get(name, ""))
+        in_style = re.search(rf"{name}: ?(\d{{1,4}})px", attributes.get("style", ""))
+        if match := in_attribute or in_style:
+            sizes[name] = int(match[1])
+    return sizes
 
 
 def _unquote_brackets(href: str) -> str:

@@ -19,12 +19,14 @@ from markdown_it.token import Token
 
 PLACEHOLDER = "data-snippet"
 
+# Follows code, and sets what a click does: `{{copy}}`, `{{exec interrupt}}`, or `{{}}` for nothing.
 # Katacoda's `T2` selects a second terminal, and `HOST2` a terminal on the second host.
 _MARKER = re.compile(
     r"\{\{ *(?:(?P<copy>copy)|(?P<run>exec(?:ute)?)"
     r"(?P<options>(?: +(?:interrupt|no-newline|(?:T|HOST)[1-9])){0,3}))? *\}\}",
     re.IGNORECASE,
 )
+# A fence, its marker and any text after it, such as "```{{exec}} and wait".
 _CLOSING_FENCE = re.compile(r"(`{3,}|~{3,})[ \t]*(?:(\{\{[^{}]*\}\})(.*))?")
 _HIGHLIGHT = re.compile(r"\{([\d, -]+)\}")
 _LINE_RANGE = re.compile(r"(\d{1,6})(?: *- *(\d{1,6}))?")
@@ -86,7 +88,8 @@ def to_html(source: str) -> tuple[str, dict[str, Snippet]]:
         for child, following in pairwise([*(token.children or ()), Token("text", "", 0)]):
             if child.type == "code_inline":
                 match = _MARKER.match(following.content) if following.type == "text" else None
-                following.content = following.content[match.end() if match else 0 :]
+                if match:
+                    following.content = following.content[match.end() :]
                 replace(child, _snippet(child.content, match, "", block=False))
     return parser.renderer.render(tokens, parser.options, {}), snippets
 
@@ -152,10 +155,12 @@ def _fence_with_marker(state: StateBlock, start: int, end: int, silent: bool) ->
         line = _line(state, number)
         closing = _CLOSING_FENCE.fullmatch(line)
         if closing and line.startswith(delimiter):
-            if closing[2]:
+            _, marker, text_after = closing.groups()
+            if marker:
                 fence(state, start, number, silent)
-                state.tokens[-1].meta["marker"], state.line = closing[2], number + 1
-                _push_inline(state, closing[3].strip())
+                state.tokens[-1].meta["marker"] = marker
+                state.line = number + 1
+                _push_inline(state, text_after.strip())
                 return True
             if not state.is_code_block(number):
                 break

@@ -38,6 +38,7 @@ _NEARBY_PORTS = 200
 _REQUEST_SECONDS = 120
 _CHUNK = 1 << 16
 _COOKIE = "labtool-port-"
+# `/.labtool/KEY/PATH`: a listener's key, and the path to open.
 _ENTRY = re.compile(r"/\.labtool/([\w-]+)(/[!-~]*)", re.ASCII)
 
 # Returns a command line that runs a command on a node.
@@ -107,20 +108,27 @@ class NodePorts:
             raise UsageError("cannot open ports: the trainer must add --app-url to `class serve`")
         self._loop = asyncio.get_running_loop()
         async with self._lock:
-            if (node.name, port) not in self._listeners:
-                if site.app_url:
-                    listener = Listener(node, port, ui_port + 1, site)
-                    site.apps[listener.label] = partial(self._serve, listener)
-                    close: Callable[[], object] = partial(site.apps.pop, listener.label)
-                else:
-                    (sock,) = _bind_after(site, ui_port)
-                    listener = Listener(node, port, sock.getsockname()[1], site)
-                    serve = partial(self._serve, listener)
-                    close = (await asyncio.start_server(serve, sock=sock)).close
-                self._listeners[node.name, port] = listener, close
+            target = (node.name, port)
+            if target not in self._listeners:
+                self._listeners[target] = await self._listen(node, port, site, ui_port)
                 if len(self._listeners) > MAX_LISTENERS:
-                    self._stop(next(iter(self._listeners)))
-            return self._listeners[node.name, port][0]
+                    oldest = next(iter(self._listeners))
+                    self._stop(oldest)
+            listener, _ = self._listeners[target]
+            return listener
+
+    async def _listen(
+        self, node: Node, port: int, site: Site, ui_port: int
+    ) -> tuple[Listener, Callable[[], object]]:
+        """Start a listener, and return it with the function that closes it."""
+        if site.app_url:  # `route` finds it by its label, on the socket that all share
+            listener = Listener(node, port, ui_port + 1, site)
+            site.apps[listener.label] = partial(self._serve, listener)
+            return listener, partial(site.apps.pop, listener.label)
+        (sock,) = _bind_after(site, ui_port)
+        listener = Listener(node, port, sock.getsockname()[1], site)
+        server = await asyncio.start_server(partial(self._serve, listener), sock=sock)
+        return listener, server.close
 
     def close(self) -> None:
         """Close all listeners and their connections."""
@@ -183,7 +191,8 @@ class NodePorts:
             assert child.stdout  # noqa: S101 - for mypy
             upload = asyncio.create_task(_upload(listener, first, reader, child.stdin))
             try:
-                responded = await (_copy_last if listener.origin else _copy)(child.stdout, writer)
+                copy = _copy_last if listener.origin else _copy
+                responded = await copy(child.stdout, writer)
             finally:
                 upload.cancel()
                 error = await _finish(child)
@@ -257,11 +266,13 @@ async def _upload(
                     return
                 remaining = int(request.header("content-length") or 0)
                 while remaining:
-                    node.write(chunk := await reader.readexactly(min(remaining, _CHUNK)))
+                    chunk = await reader.readexactly(min(remaining, _CHUNK))
+                    node.write(chunk)
                     remaining -= len(chunk)
                     await node.drain()
                 await node.drain()
-                listener.admit(request := await Request.read(reader))
+                request = await Request.read(reader)
+                listener.admit(request)
     finally:
         node.close()
 

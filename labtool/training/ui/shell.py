@@ -33,7 +33,10 @@ _SHELL = 'echo $$ > "$0"; cd; TERM=xterm-256color exec "$@"'
 _HANG_UP = 'kill -HUP "$(cat "$0")"; rm -f "$0"'
 # The close code for a page whose shell another page has taken. It must not reconnect by itself.
 TAKEN = 4000
+# Turns a terminal mode on or off, such as `ESC[?1049h` for the alternate screen.
 _MODE = re.compile(rb"\x1b\[\?([0-9;]{1,20})[hl]")
+_MAX_MODES = 100
+_CHUNK_BYTES = 65536
 
 
 class Scrollback:
@@ -51,7 +54,7 @@ class Scrollback:
             starts = (self._output.find(mark, self._size) for mark in (b"\x1b", b"\n"))
             cut = min((start for start in starts if start >= 0), default=self._size)
             self._modes |= {m[1]: m[0] for m in _MODE.finditer(bytes(self._output[:cut]))}
-            self._modes = dict(list(self._modes.items())[-100:])
+            self._modes = dict(list(self._modes.items())[-_MAX_MODES:])
             del self._output[:cut]
 
     def replay(self) -> bytes:
@@ -124,7 +127,8 @@ class Shell:
         try:
             with suppress(OSError):
                 while True:
-                    self._scrollback.add(data := await self._pty.read_bytes(65536, partial=True))
+                    data = await self._pty.read_bytes(_CHUNK_BYTES, partial=True)
+                    self._scrollback.add(data)
                     if self.page:
                         with suppress(WebSocketClosedError):
                             await self.page.write_message(data, binary=True)

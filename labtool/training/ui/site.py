@@ -104,7 +104,7 @@ def configure(address: str, host: str | None, certificate: Path | None, key: Pat
             next_step="add --host NAME, with a name or address in the certificate",
         )
     name = _url_host(host or address)
-    if not (_ip_address(name) or not names.domain_complaint(name)):
+    if not _ip_address(name) and names.domain_complaint(name):
         raise UsageError(f"--host {host}: expected a DNS name or an IP address, without a port")
     if certificate and key:
         return Site(str(listen), name, _tls_context(certificate, key, name))
@@ -124,18 +124,22 @@ def _origin(option: str, url: str | None, prefix: str) -> str:
     """Return a URL as browsers send it in the Origin header."""
     if not url:
         return ""
+    # Such as https://labs.example.com, https://[fd00::1]:8443/ or https://*.apps.example.com.
     pattern = rf"https://{re.escape(prefix)}([^:/]+|\[.+\])(?::([1-9][0-9]{{0,4}}))?/?"
-    host, port = match.groups("443") if (match := re.fullmatch(pattern, url.lower())) else ("", "0")
-    if (
-        not match
-        or int(port) > MAX_PORT
-        or (prefix if _ip_address(host) else names.domain_complaint(host))
-    ):
-        raise UsageError(
-            f"{option}: expected https://{prefix}NAME[:PORT], without a path",
-            next_step=f"pass the proxy's address, such as {option} 'https://{prefix}example.com'",
-        )
-    return f"https://{prefix}{_url_host(host)}:{port}".removesuffix(":443")
+    if match := re.fullmatch(pattern, url.lower()):
+        host, port = match.groups(default="443")
+        if int(port) <= MAX_PORT and _is_valid_host(host, has_wildcard=bool(prefix)):
+            return f"https://{prefix}{_url_host(host)}:{port}".removesuffix(":443")
+    raise UsageError(
+        f"{option}: expected https://{prefix}NAME[:PORT], without a path",
+        next_step=f"pass the proxy's address, such as {option} 'https://{prefix}example.com'",
+    )
+
+
+def _is_valid_host(host: str, *, has_wildcard: bool) -> bool:
+    if _ip_address(host):
+        return not has_wildcard  # an address has no subdomains
+    return not names.domain_complaint(host)
 
 
 def self_signed(directory: Path, host: str) -> tuple[Path, Path]:
@@ -206,7 +210,8 @@ def _require_valid(path: Path, host: str) -> None:
         raise UsageError(f"the certificate {path} expired on {expiry:%Y-%m-%d}")
     sans = x509_info.extension(certificate, x509.SubjectAlternativeName)
     covered = [_url_host(str(name.value)) for name in sans or ()]
-    if host not in covered and re.sub(r"^[^.]+", "*", host) not in covered:
+    wildcard = re.sub(r"^[^.]+", "*", host)  # *.example.com for labs.example.com
+    if host not in covered and wildcard not in covered:
         raise UsageError(
             f"the certificate {path} is not valid for {host}",
             cause=f"its subject alternative names: {', '.join(covered) or 'none'}",
