@@ -11,17 +11,19 @@ from labtool.model.plan.topology import Topology
 
 
 def is_damaged(facts: NodeFacts) -> bool:
-    """Return whether a member exits with an error about its data, or exits and has no data."""
+    """Return whether a member exits with an error about its data, or cannot join without data."""
     status = status_of(facts)
     if status and status.has_leader:
         return False  # any error is from before a repair
     member = facts.components.get(ETCD, Instance())
     errors = upstream_errors.crash(member, facts.time)
+    has_no_data = (facts.drift or {}).get("etcd_data") is False
+    # It can spend most of each run on trying to reach its peers.
+    fails_to_join = any(upstream_errors.CANNOT_JOIN.search(line) for _, line in member.log or ())
+    if has_no_data and fails_to_join:
+        return True
     if not errors or upstream_errors.killed_by(member):
         return False
-    has_no_data = (facts.drift or {}).get("etcd_data") is False
-    if has_no_data and upstream_errors.CANNOT_JOIN.search(errors[0]):
-        return True
     log = "\n".join(line for _, line in member.log or ())
     return upstream_errors.is_damaged_data(errors[0]) and upstream_errors.is_damaged_data(log)
 

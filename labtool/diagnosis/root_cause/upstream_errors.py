@@ -113,8 +113,8 @@ _UNAVAILABLE_DATA = re.compile(
     r"|already locked|too many open files|cannot allocate memory|temporarily unavailable"
     r"|input/output error"
 )
-# A member without data exits with these errors if it cannot join its peers.
-CANNOT_JOIN = re.compile(r"error validating peerURLs|cannot fetch cluster info")
+# A member without data logs these errors if it cannot join its peers.
+CANNOT_JOIN = re.compile(r"error validating peerURLs|cannot fetch cluster info|failed to resolve")
 REMOVED_MEMBER = "the member has been permanently removed from the cluster"
 
 

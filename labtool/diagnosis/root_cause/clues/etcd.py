@@ -32,7 +32,7 @@ def clues(topology: Topology, observation: Observation) -> Iterator[Clue]:
     if main.members and topology.creates_cluster and not is_single:
         yield from _unlisted_nodes(topology, observation, clusters)
         yield from _members_without_node(topology, main)
-        yield from _changed_peer_urls(topology, main)
+        yield from _changed_peer_urls(topology, observation, main)
     yield from _lost_data(topology, observation)
     yield from _damaged_data(topology, observation, clusters)
 
@@ -130,7 +130,9 @@ def _members_without_node(topology: Topology, cluster: Cluster) -> Iterator[Clue
         )
 
 
-def _changed_peer_urls(topology: Topology, cluster: Cluster) -> Iterator[Clue]:
+def _changed_peer_urls(
+    topology: Topology, observation: Observation, cluster: Cluster
+) -> Iterator[Clue]:
     configured_urls = {
         node.name: etcd_clusters.advertised_peer_urls(topology, node)
         for node in topology.etcd_members
@@ -139,6 +141,8 @@ def _changed_peer_urls(topology: Topology, cluster: Cluster) -> Iterator[Clue]:
         configured = configured_urls.get(node)
         if not configured or endpoints(configured) & endpoints(*member.peer_urls):
             continue
+        if etcd_data.is_damaged(observation.nodes.get(node, NodeFacts())):
+            continue  # correcting the URL would not bring its data back
         # Both URLs may lead to the same port.
         yield Clue(
             Weight.CHANGE,
