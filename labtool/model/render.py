@@ -221,17 +221,7 @@ def render_tree(
         LabtoolError: the role has no templates, or one failed to render. The message names the file
             and line.
     """
-    roots = [asset("templates")]
-    state = context.get("lab", {}).get("state_dir")
-    if state and Path(state, STATE_TEMPLATES, name).is_dir():
-        roots.insert(0, Path(state, STATE_TEMPLATES))
-    if overrides and not Path(overrides).is_dir():
-        raise LabtoolError(
-            f"overrides directory not found: {overrides}",
-            next_step="restore it, or change overrides in lab.yaml and run labtool create again",
-        )
-    if overrides:
-        roots.insert(0, Path(overrides))
+    roots = _template_roots(name, context, overrides)
     # Search the role's directory first, then the root, so that a role can include another's files.
     environment = _environment(*(root / name for root in roots), *roots)
     files = []
@@ -251,6 +241,22 @@ def render_tree(
                     NodeFile(target, content.encode(), mode, public=public, overridden=overridden)
                 )
     return files
+
+
+def _template_roots(role: str, context: Mapping[str, Any], overrides: str) -> list[Path]:
+    """Return the directories to search: the user's overrides, the lab's state, then labtool's."""
+    roots = [asset("templates")]
+    state = context.get("lab", {}).get("state_dir")
+    if state and Path(state, STATE_TEMPLATES, role).is_dir():
+        roots.insert(0, Path(state, STATE_TEMPLATES))
+    if not overrides:
+        return roots
+    if not Path(overrides).is_dir():
+        raise LabtoolError(
+            f"overrides directory not found: {overrides}",
+            next_step="restore it, or change overrides in lab.yaml and run labtool create again",
+        )
+    return [Path(overrides), *roots]
 
 
 def render_file(name: str, path: str, context: Mapping[str, Any]) -> str:
@@ -341,12 +347,14 @@ def is_public(role: str, path: str, overrides: str) -> bool:
     roots = [*([Path(overrides)] if overrides else []), asset("templates")]
     directories = [root / role for root in roots]
     environment = _environment(*directories, *roots)
-    names = (path[1:], f"{path[1:]}{_SUFFIX}")
+    plain_name = path[1:]
+    template_name = plain_name + _SUFFIX
     add_ons = _add_on_templates() if role == _ADD_ONS else {}
-    built_in = [add_ons.get(name, asset("templates") / role / name) for name in names]
-    if not any(file.is_file() for file in built_in):
+    built_in_plain = add_ons.get(plain_name, asset("templates") / role / plain_name)
+    built_in_template = add_ons.get(template_name, asset("templates") / role / template_name)
+    if not built_in_plain.is_file() and not built_in_template.is_file():
         return False
-    templates = {built_in[1], *(directory / names[1] for directory in directories)}
+    templates = {built_in_template, *(directory / template_name for directory in directories)}
     texts = [template.read_text("utf-8") for template in templates if template.is_file()]
     return not any(_reads_secrets(environment, text) for text in texts)
 

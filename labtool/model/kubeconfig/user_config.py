@@ -87,7 +87,7 @@ def refresh(lab_kubeconfig: Path, context: str) -> Path | None:
     Raises:
         LabtoolError: see `merge`.
     """
-    with _edit_files(filter(_exists, _active_files()[0]), context) as documents:
+    with _edit_files(_existing_user_files(), context) as documents:
         for path, document in documents.items():
             if context in document.names("contexts"):
                 lab_document = Document(lab_kubeconfig.read_text(encoding="utf-8"))
@@ -107,7 +107,7 @@ def remove(context: str) -> Path | None:
     Raises:
         LabtoolError: see `merge`.
     """
-    with _edit_files(filter(_exists, _active_files()[0]), context) as documents:
+    with _edit_files(_existing_user_files(), context) as documents:
         owners = [p for p, d in documents.items() if context in d.names("contexts")]
         for document in documents.values():
             _remove_entries(document, context)
@@ -235,6 +235,11 @@ def _active_files() -> tuple[list[Path], list[Path]]:
     return user_files, lab_files
 
 
+def _existing_user_files() -> list[Path]:
+    user_files, _ = _active_files()
+    return [path for path in user_files if _exists(path)]
+
+
 def _is_lab_kubeconfig(path: Path) -> bool:
     """Return whether a path resolves into a current or former lab state directory."""
     parents = path.resolve().parents
@@ -263,12 +268,19 @@ def _target_file(documents: dict[Path, Document], context: str) -> Path:
 def _select(documents: dict[Path, Document], target: Path, context: str) -> None:
     """Set current-context in `target`, or in an earlier file that sets it (the first wins)."""
     current = {path: document.scalar(CURRENT_CONTEXT) for path, document in documents.items()}
-    if next(filter(None, current.values()), "") != context:
-        path = next(p for p in documents if p == target or current[p])
-        documents[path].set_scalar(CURRENT_CONTEXT, context)
-        previous = current[path]
-        history = [*(c for c in _context_history() if c != previous), previous]
-        _history_file().write_text("\n".join(history[-_HISTORY_LIMIT:]), encoding="utf-8")
+    effective = next((name for name in current.values() if name), "")
+    if effective == context:
+        return
+    path = next(p for p in documents if p == target or current[p])
+    documents[path].set_scalar(CURRENT_CONTEXT, context)
+    _add_to_history(current[path])
+
+
+def _add_to_history(context: str) -> None:
+    """Record a context that `remove` can switch back to. "" means that none was selected."""
+    history = [name for name in _context_history() if name != context]
+    history.append(context)
+    _history_file().write_text("\n".join(history[-_HISTORY_LIMIT:]), encoding="utf-8")
 
 
 def _history_file() -> Path:

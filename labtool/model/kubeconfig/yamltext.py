@@ -50,6 +50,16 @@ def _text(mapping: Node | None, key: str) -> str:
     return str(value.value) if isinstance(value, ScalarNode) else ""
 
 
+def _flow_span(items: SequenceNode, index: int) -> tuple[int, int]:
+    """Return the offsets of an item of `[a, b]`, with the comma after it, or else before it."""
+    item = items.value[index]
+    if index < len(items.value) - 1:
+        return item.start_mark.index, items.value[index + 1].start_mark.index
+    if index > 0:
+        return items.value[index - 1].end_mark.index, item.end_mark.index
+    return item.start_mark.index, item.end_mark.index
+
+
 def _content(node: Node) -> Any:
     """Return a node's content without its position. Scalars keep their exact text."""
     if isinstance(node, MappingNode):
@@ -158,11 +168,7 @@ class Document:
     def _span(self, items: SequenceNode, index: int) -> tuple[int, int]:
         """Return the start and end offsets of a list item, including its dash or one comma."""
         if items.flow_style:
-            item, last = items.value[index], index == len(items.value) - 1
-            if not last:
-                return item.start_mark.index, items.value[index + 1].start_mark.index
-            before = items.value[index - 1].end_mark if index else item.start_mark
-            return before.index, item.end_mark.index
+            return _flow_span(items, index)
         column = items.start_mark.column
         first = items.start_mark.index - column
         # Each item of a block list starts with a dash at the indentation of the list.
@@ -181,7 +187,9 @@ class Document:
         lines = self.text[start:end].splitlines(keepends=True)
         while lines:
             stripped = lines[-1].lstrip()
-            if stripped and not (stripped[0] == "#" and len(lines[-1]) - len(stripped) <= column):
+            indent = len(lines[-1]) - len(stripped)
+            is_outer_comment = stripped.startswith("#") and indent <= column
+            if stripped and not is_outer_comment:
                 break
             end -= len(lines.pop())
         return end
@@ -208,10 +216,11 @@ class Document:
         if not node.value:
             self._splice(close, close, item)
             return
-        first = node.value[0][0] if isinstance(node, MappingNode) else node.value[0]
-        space = self.text[
-            len(self.text[: first.start_mark.index].rstrip()) : first.start_mark.index
-        ]
+        first = node.value[0]
+        if isinstance(node, MappingNode):
+            first, _ = first  # a key and its value
+        before_first = self.text[: first.start_mark.index]
+        space = before_first.removeprefix(before_first.rstrip())
         comma = "" if self.text[end - 1] == "," else ","
         self._splice(end, end, f"{comma}{space or ' '}{item}")
 
@@ -229,10 +238,16 @@ class Document:
         elif not isinstance(existing, ScalarNode):
             raise ValueError(f"{key} is not a string")
         elif (existing.tag, existing.value) != (_STR, text):
-            start, end = existing.start_mark.index, existing.end_mark.index
-            # A block scalar (| or >) includes its final line break.
-            tail = _BREAK.search(self.text, start, end) if existing.style in {"|", ">"} else None
-            self._splice(start, end, f"{'' if end > start else ' '}{new}{tail[0] if tail else ''}")
+            self._replace_scalar(existing, new)
+
+    def _replace_scalar(self, old: ScalarNode, new: str) -> None:
+        start, end = old.start_mark.index, old.end_mark.index
+        if start == end:  # an empty value directly follows its colon
+            new = f" {new}"
+        # A block scalar (| or >) includes its final line break.
+        if old.style in {"|", ">"} and (line_break := _BREAK.search(self.text, start, end)):
+            new += line_break[0]
+        self._splice(start, end, new)
 
     def _append(self, section: str, body: str, values: Mapping[str, str], name: str) -> None:
         """Append an entry to a list, matching the list's block or flow style."""

@@ -501,28 +501,12 @@ class Topology:
 
     def components(self, node: Node) -> tuple[Component, ...]:
         """Return the components that run on a node, in boot order."""
-        from labtool.model.plan.addons import ADD_ONS
-        from labtool.model.plan.cni import NETWORKS
         from labtool.model.plan.components import COMPONENTS
         from labtool.model.plan.listeners import configured
         from labtool.model.plan.runtimes import RUNTIMES
         from labtool.model.spec.component_config import effective_flags
 
-        other_cnis = (network for network in NETWORKS.values() if network is not self.cni)
-        absent = {
-            c.name for network in other_cnis for c in network.components
-        } | self.cni.unused_components(self.spec)
-        installed = {c.name for add_on in self.addons for c in add_on.components}
-        absent |= {c.name for add_on in ADD_ONS.values() for c in add_on.components} - installed
-        optional = {
-            "kube-network-policies": self.policy_enforcer == "kube-network-policies",
-            "docker-dns": not self.capabilities(node).own_kernel,
-            "kube-proxy": self.spec.get("proxy_mode") != "none",
-            "keepalived": bool(self.virtual_address),
-            "haproxy": node in self.api_proxies,
-            "etcd": node in self.etcd_members,
-        }
-        absent |= {name for name, runs in optional.items() if not runs}
+        absent = self._disabled_components(node)
         other_runtimes = {r.unit for r in RUNTIMES.values()} - {self.runtime(node.name).unit}
         absent |= other_runtimes
         present = (
@@ -533,6 +517,26 @@ class Topology:
         extra_args = effective_flags(self.spec)
         families = self.families
         return tuple(configured(c.for_families(families), extra_args) for c in present)
+
+    def _disabled_components(self, node: Node) -> set[str]:
+        """Return the components of the CNI plugins, add-ons and options that a node lacks."""
+        from labtool.model.plan.addons import ADD_ONS
+        from labtool.model.plan.cni import NETWORKS
+
+        other_cnis = (network for network in NETWORKS.values() if network is not self.cni)
+        disabled = {c.name for network in other_cnis for c in network.components}
+        disabled |= self.cni.unused_components(self.spec)
+        installed = {c.name for add_on in self.addons for c in add_on.components}
+        disabled |= {c.name for add_on in ADD_ONS.values() for c in add_on.components} - installed
+        optional = {
+            "kube-network-policies": self.policy_enforcer == "kube-network-policies",
+            "docker-dns": not self.capabilities(node).own_kernel,
+            "kube-proxy": self.spec.get("proxy_mode") != "none",
+            "keepalived": bool(self.virtual_address),
+            "haproxy": node in self.api_proxies,
+            "etcd": node in self.etcd_members,
+        }
+        return disabled | {name for name, runs in optional.items() if not runs}
 
     @property
     def published_ports(self) -> list[dict[str, Any]]:

@@ -110,8 +110,10 @@ def read_all(entries: Iterable[str]) -> list[OwnAddOn]:
     add_ons: dict[str, OwnAddOn] = {}
     for directory in dict.fromkeys(map(Path, filter(addon_names.is_directory, entries))):
         add_on = _read(directory)
-        if add_ons.setdefault(add_on.record.name, add_on) is not add_on:
-            raise _error(directory, f"name: another add-on is also named {add_on.record.name}")
+        name = add_on.record.name
+        if name in add_ons:
+            raise _error(directory, f"name: another add-on is also named {name}")
+        add_ons[name] = add_on
     return list(add_ons.values())
 
 
@@ -126,7 +128,8 @@ def _read(directory: Path) -> OwnAddOn:
     for name, content in files.items():
         try:
             for body in _objects(yaml_file.read_manifests(io.BytesIO(content), _MAX_KIB, limit)):
-                references.append(reference := _reference(body, declaration.namespace))
+                reference = _reference(body, declaration.namespace)
+                references.append(reference)
                 if _has_rollout(body):
                     workloads.append(reference)
                 for image in _images(body):
@@ -183,14 +186,16 @@ def _manifest_files(directory: Path) -> tuple[dict[str, bytes], list[str]]:
     ignored = [p for p in sorted(directory.iterdir()) if p.suffix in (*_SUFFIXES, ".py", ".tar")]
     for path in sorted((directory / MANIFESTS).rglob("*")):
         relative = path.relative_to(directory)
-        if (path.is_dir() and not path.is_symlink()) or "/." in relative.as_posix():
+        is_hidden = "/." in relative.as_posix()
+        if (path.is_dir() and not path.is_symlink()) or is_hidden:
             continue
         if path.suffix == ".j2" or path.stem.lower() in {"kustomization", "chart"}:
             raise _error(path, "only plain manifests are applied; save its rendered output instead")
         if path.suffix not in _SUFFIXES:
             ignored.append(path)
             continue
-        if (size := size + _inside(directory, path).stat().st_size) > _MAX_KIB * 1024:
+        size += _inside(directory, path).stat().st_size
+        if size > _MAX_KIB * 1024:
             raise _error(path, f"the manifests are larger than {_MAX_KIB // 1024} MiB")
         try:
             files[relative.as_posix()] = path.read_bytes()
@@ -234,9 +239,14 @@ def _has_rollout(body: Any) -> bool:
 
 def _images(body: Any) -> Iterator[str]:
     """Yield a workload's images. In other kinds, such as policies, `image` may be a pattern."""
-    for key in ("initContainers", "containers") if body["kind"] in _POD_SPECS else ():
-        containers = _at(body, *_POD_SPECS[body["kind"]], key)
-        for container in containers if isinstance(containers, list) else ():
+    if body["kind"] not in _POD_SPECS:
+        return
+    pod_spec = _at(body, *_POD_SPECS[body["kind"]])
+    for key in ("initContainers", "containers"):
+        containers = _at(pod_spec, key)
+        if not isinstance(containers, list):
+            continue
+        for container in containers:
             if isinstance(image := _at(container, "image"), str):
                 yield image
 

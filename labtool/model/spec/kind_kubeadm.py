@@ -102,24 +102,39 @@ def translate(
     applied: dict[Field, Patch] = {}
     for node in sorted(own):
         for patch in (*shared, *own[node]):
-            # The first node reads every kind but JoinConfiguration, and the rest only that.
-            if patch.kind in KINDS and (patch.kind == JOIN) != (node == FIRST_NODE):
+            if _reads(node, patch.kind):
                 Applier(result, patch, node, patch.source).apply()
                 applied[patch.source] = patch
     for patch in (*shared, *(patch for patches in own.values() for patch in patches)):
-        if patch.kind not in KINDS:
-            reason = f"its kind is not one of {', '.join(KINDS)}"
-        elif patch.kind == JOIN:
-            reason = "the first control-plane node does not read a JoinConfiguration"
-        else:
-            reason = f"only the first control-plane node reads the {patch.kind}"
         # Files often repeat the first node's patch on the other control-plane nodes.
         if not any((p.kind, p.fields) == (patch.kind, patch.fields) for p in applied.values()):
+            reason = _why_unread(patch.kind)
             result.skip(patch.source, ", ".join(map(str, patch.fields)), f"ignored ({reason})")
     share_common_flags(result, list(own))
     keep_etcd_probe_port(result)
-    if result.get("extra_args", "apiserver", "audit-policy-file"):
-        for mount in (m for m in result.get("mounts") or () if m["node_path"] in _AUDIT_PATHS):
+    _reject_audit_mounts(result)
+
+
+def _reads(node: str, kind: str) -> bool:
+    """Return whether kubeadm reads this kind of document on a node."""
+    if node == FIRST_NODE:
+        return kind in KINDS and kind != JOIN
+    return kind == JOIN
+
+
+def _why_unread(kind: str) -> str:
+    if kind not in KINDS:
+        return f"its kind is not one of {', '.join(KINDS)}"
+    if kind == JOIN:
+        return "the first control-plane node does not read a JoinConfiguration"
+    return f"only the first control-plane node reads the {kind}"
+
+
+def _reject_audit_mounts(result: Translation) -> None:
+    if not result.get("extra_args", "apiserver", "audit-policy-file"):
+        return
+    for mount in result.get("mounts") or ():
+        if mount["node_path"] in _AUDIT_PATHS:
             result.reject(
                 ("nodes",),
                 f"labtool writes to {mount['node_path']}; mount the audit policy in a directory "
@@ -260,7 +275,8 @@ class Applier:
             self._set(("proxy_mode",), value or "iptables")
         else:
             for leaf, item in leaves({name: value}, CONFIG_FIELDS[config]):
-                self._at(*leaf.removeprefix(name).split(".")[1:])._setting(config, leaf, item)
+                _, *keys_below_name = leaf.removeprefix(name).split(".")
+                self._at(*keys_below_name)._setting(config, leaf, item)
 
     def _setting(self, config: str, name: str, value: Any) -> None:
         """Set a field of a component's configuration. Validation expands its dotted name."""

@@ -25,9 +25,12 @@ _VALUES_PER_STEP = 10  # the cost of starting to parse or apply a document
 
 def scalars(value: Any, path: Field = ()) -> Iterator[tuple[Field, Any]]:
     """Yield the path and the value of each scalar that is not empty."""
-    if isinstance(value, dict | list):
-        for key, item in value.items() if isinstance(value, dict) else enumerate(value):
+    if isinstance(value, dict):
+        for key, item in value.items():
             yield from scalars(item, (*path, str(key)))
+    elif isinstance(value, list):
+        for index, item in enumerate(value):
+            yield from scalars(item, (*path, str(index)))
     elif value not in (None, ""):
         yield path, value
 
@@ -123,8 +126,11 @@ class Translation:
         """Add a warning for each document and reason, which names the unused values."""
         used = {".".join(source) for source in self.used}
         for source in self.inputs:
-            if used.isdisjoint(accumulate(source, "{}.{}".format)):
-                self.skip(source, ".".join(source[len(_document(source)) :]), NO_EQUIVALENT)
+            # For ("a", "b", "c"), these are a, a.b and a.b.c.
+            field_and_parents = accumulate(source, lambda parent, key: f"{parent}.{key}")
+            if used.isdisjoint(field_and_parents):
+                within_document = source[len(_document(source)) :]
+                self.skip(source, ".".join(within_document), NO_EQUIVALENT)
         groups: dict[str, dict[str, None]] = {}
         for (source, name), reason in self.skipped.items():
             groups.setdefault(self._format(_document(source), reason), {})[name] = None
@@ -137,8 +143,12 @@ class Translation:
 
 def _document(source: Field) -> Field:
     """Return the path of the document that contains a field, or the field itself."""
-    return source[: max((n + 1 for n, key in enumerate(source) if key[:1] == "#"), default=None)]
+    for index in reversed(range(len(source))):
+        if source[index].startswith("#"):
+            return source[: index + 1]
+    return source
 
 
 def _includes(new: Any, old: Any) -> bool:
+    """Return whether every scalar of the old value is in the same place in the new one."""
     return new == old or dict(scalars(old)).items() <= dict(scalars(new)).items()

@@ -12,7 +12,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from ipaddress import ip_network
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 from pydantic import ValidationError
 
@@ -32,10 +32,20 @@ _CIDR_FLAGS = {"cluster-cidr": "pods", "service-cluster-ip-range": "services"}
 _ALGORITHMS = {"RSA-2048": "rsa", "ECDSA-P256": "ecdsa"}
 _EXTERNAL_MAX = 100
 _SETTINGS_MAX_KIB = 64
+# A directory such as /var/log/kubernetes or /data/logs.
 _LOG_DIRECTORY = re.compile(r"(?!/etc/).{0,255}/logs?(/[\w/-]*+)?")
+# An IPv6 address, or any word that could be an IPv4 address or a host name.
 _HOST = re.compile(r"(?:[\da-f]{0,4}:){2,7}[\da-f]+|[\w.-]+")
 # The parts of the real cluster's addresses that do not identify it.
 _COMMON = re.compile(r"https?|\d+|kubernetes(\.default.*)?|localhost|(127|0)\..+")
+
+
+class _External(NamedTuple):
+    """A setting that refers to a file or an address, and so needs confirmation."""
+
+    source: Field
+    target: Field
+    value: Any
 
 
 class Cluster:
@@ -53,8 +63,7 @@ class Cluster:
             self.counts = parse_topology(topology)
         sizes = {"m": self.counts.masters, "w": self.counts.workers}
         self.nodes = [f"{role}{n + 1}" for role, size in sizes.items() for n in range(size)]
-        # The source, target and value of each setting that needs confirmation.
-        self.external: dict[str, tuple[Field, Field, Any]] = {}
+        self.external: dict[str, _External] = {}
         self.hosts: set[str] = set()  # the names and addresses of the real cluster
 
     def translate(
@@ -85,19 +94,28 @@ class Cluster:
 
     def _read(self, documents: list[yaml_file.Document], parent: Field = ()) -> Iterator[Patch]:
         """Yield the documents of the file, or those in the ConfigMap key `parent`."""
-        known = self.result.positions
         for index, (root, values) in enumerate(documents):
             positions: Positions = {(): f"{root.start_mark.line + 1}:1"}
             for duplicate in record_positions(root, (), positions):
                 self.result.warn(parent, f"{duplicate}; the last one applies")
             source = (*parent, f"#{index}")
-            # A literal block keeps its lines, and kubectl indents it by two spaces.
-            if block := known.get((*parent, "|"), "" if parent else "0:-1"):
-                top, left = map(int, block.split(":"))
-                for path, position in positions.items():
-                    line, column = map(int, position.split(":"))
-                    known[*source, *path] = f"{top + line}:{left + 1 + column}"
+            self._record_file_positions(parent, source, positions)
             yield from self._unwrap(source, values)
+
+    def _record_file_positions(self, parent: Field, source: Field, positions: Positions) -> None:
+        """Convert the positions in a document, which may be in a ConfigMap, to the file's."""
+        in_file = self.result.positions
+        if block := in_file.get((*parent, "|")):
+            # A literal block keeps its lines, and kubectl indents it by two spaces.
+            lines_above, key_column = map(int, block.split(":"))
+            indent = key_column + 1
+        elif parent:
+            return  # the lines of any other string differ from those of the file
+        else:
+            lines_above, indent = 0, 0
+        for path, position in positions.items():
+            line, column = map(int, position.split(":"))
+            in_file[*source, *path] = f"{lines_above + line}:{indent + column}"
 
     def _unwrap(self, source: Field, values: Any) -> Iterator[Patch]:
         match values:
@@ -225,16 +243,18 @@ class Cluster:
 
     def _file(self, name: str) -> Path | None:
         """Return where the user's copy is expected, if a flag's value is a file."""
-        value = str(self.external[name][2])
+        value = str(self.external[name].value)
         is_file = value.startswith("/") or name.endswith(("-file", "config"))
         return self.directory / value.rpartition("/")[2] if is_file else None
 
     def _block(self, name: str) -> str:
         """Return why a setting cannot be applied even with confirmation, or ""."""
-        text = value = _text(self.external[name][2])
+        text = value = _text(self.external[name].value)
         if file := self._file(name):
-            namesakes = {str(v) for n, (*_, v) in self.external.items() if self._file(n) == file}
-            if not name.startswith(("apiserver", "controller", "scheduler")) or len(namesakes) > 1:
+            # One copy cannot stand for both /a/ca.crt and /b/ca.crt.
+            real_paths = {str(s.value) for n, s in self.external.items() if self._file(n) == file}
+            can_mount = name.startswith(("apiserver", "controller", "scheduler"))
+            if not can_mount or len(real_paths) > 1:
                 return rules.NO_FILES
             if not os.path.isfile(file):  # noqa: PTH113 - Path.is_file raises for a long name
                 return f"ignored until you copy {file.name} to {self.directory}"
@@ -242,6 +262,7 @@ class Cluster:
                 text = yaml_file.read_text(file)
             except ValueError as error:
                 return f"ignored ({file.name}: {error})"
+            # A path outside a comment, as in `client-key: /etc/webhook/key.pem`.
             if re.search(r"(?m)^[^#\n]*[\s\"'/]/(etc|opt|run|srv|var)/", text):
                 return f"ignored, because {file.name} refers to other files of the real nodes"
         mentioned = self.hosts.intersection(_HOST.findall(text.lower()))
@@ -331,20 +352,28 @@ class _Applier(kind_kubeadm.Applier):
         if reason := rules.reason(name, _text(value)):
             self.result.skip(self.source, name, reason)
         if reason == rules.UNCONFIRMED and target:
-            if len(self.cluster.external) == _EXTERNAL_MAX:
-                raise ValueError(f"more than {_EXTERNAL_MAX} settings refer to files or addresses")
-            if (earlier := self.cluster.external.get(name)) and earlier[0] != self.source:
-                self.result.skip(earlier[0], name, OVERRIDDEN)
-            self.cluster.external[name] = self.source, target, value
+            self._hold_for_confirmation(name, target, value)
         elif re.search(r"Endpoint|SANs|external|discovery|advertise|etcd-servers|node-ip", name):
-            self.cluster.hosts.update(_HOST.findall(re.sub(r"'\w+':", "", str(value).lower())))
+            # These fields name the real cluster's hosts, which no other setting may refer to.
+            without_keys = re.sub(r"'\w+':", "", str(value).lower())
+            self.cluster.hosts.update(_HOST.findall(without_keys))
         return bool(reason)
+
+    def _hold_for_confirmation(self, name: str, target: Field, value: Any) -> None:
+        external = self.cluster.external
+        if len(external) == _EXTERNAL_MAX:
+            raise ValueError(f"more than {_EXTERNAL_MAX} settings refer to files or addresses")
+        earlier = external.get(name)
+        if earlier and earlier.source != self.source:
+            self.result.skip(earlier.source, name, OVERRIDDEN)
+        external[name] = _External(self.source, target, value)
 
     def _require_etcd_nodes(self, members: int) -> None:
         masters, workers, etcd = self.cluster.counts
         if not etcd and self.cluster.given.get("provider") != "ssh":
             name = f"{masters}-master" + (f"-{workers}-worker" if workers else "")
-            name += f"-{min(members | 1, ETCD_MAX)}-etcd"
+            odd_members = members if members % 2 else members + 1
+            name += f"-{min(odd_members, ETCD_MAX)}-etcd"
             problem = "etcd.external: a lab never contacts the real etcd, so it needs etcd nodes"
             remedy = f"--set=topology={name}" if "topology" in self.cluster.given else name
             self.result.reject(self.source, f"{problem}; use the topology {name}", remedy)
@@ -352,10 +381,12 @@ class _Applier(kind_kubeadm.Applier):
     def _cidr(self, name: str, value: Any, field: str = "") -> None:
         """Set a CIDR without its host bits, which kubeadm ignores. A flag overrides a `field`."""
         cidrs = (str(ip_network(part, strict=False)) for part in networks.parts(str(value)))
-        if self.result.get("network", name) in (None, text := ",".join(cidrs)) or not field:
-            self._set(("network", name), text)
-        else:
+        text = ",".join(cidrs)
+        earlier = self.result.get("network", name)
+        if field and earlier not in (None, text):
             self.result.skip(self.source, field, OVERRIDDEN)
+        else:
+            self._set(("network", name), text)
 
     def _log_volumes(self, name: str, volumes: Any) -> Iterator[dict[str, Any]]:
         """Yield the writable directories for logs. Other volumes would be empty in a lab."""

@@ -138,19 +138,25 @@ def name_error(name: str, lab: str, taken: Collection[str]) -> str:
             "with a letter and ending with a letter or digit"
             + (f"; try {better!r}" if _NAME.fullmatch(better) else "")
         )
+    if reason := _conflict(name, lab, taken):
+        return f"cannot name a node {name!r}: {reason}"
+    return ""
+
+
+def _conflict(name: str, lab: str, taken: Collection[str]) -> str:
+    """Return what else a well-formed name already means, or ""."""
+    if name in _RESERVED:
+        return _RESERVED[name]
+    if prefix_of(name):
+        return "it is the default name of another node"
+    if name in taken:
+        return "another node has the same name"
+    if name == lab:
+        return "it is the lab's name, and commands accept both in the same position"
     unprefixed = name.removeprefix(f"{lab}-")
-    reasons = (
-        (name in _RESERVED, _RESERVED.get(name, "")),
-        (prefix_of(name), "it is the default name of another node"),
-        (name in taken, "another node has the same name"),
-        (name == lab, "it is the lab's name, and commands accept both in the same position"),
-        (
-            prefix_of(unprefixed) or unprefixed in taken or f"{lab}-{name}" in taken,
-            f"commands also accept {lab}-NODE, so the name would refer to two nodes",
-        ),
-    )
-    reason = next((text for applies, text in reasons if applies), "")
-    return reason and f"cannot name a node {name!r}: {reason}"
+    if prefix_of(unprefixed) or unprefixed in taken or f"{lab}-{name}" in taken:
+        return f"commands also accept {lab}-NODE, so the name would refer to two nodes"
+    return ""
 
 
 def for_added_node(custom: Mapping[str, str], default: str, lab: str) -> str:
@@ -174,5 +180,9 @@ def for_added_node(custom: Mapping[str, str], default: str, lab: str) -> str:
     stem = last.rstrip("0123456789")
     digits = last.removeprefix(stem)
     first = int(digits) + 1 if digits else number
-    candidates = (f"{stem}{n:0{len(digits) or 1}}" for n in range(first, first + len(custom) + 1))
-    return next((c for c in candidates if not name_error(c, lab, [*custom.values()])), default)
+    taken = list(custom.values())
+    for suffix in range(first, first + len(taken) + 1):  # one more than can be taken
+        candidate = stem + str(suffix).zfill(len(digits))
+        if not name_error(candidate, lab, taken):
+            return candidate
+    return default

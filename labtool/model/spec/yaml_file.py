@@ -81,7 +81,8 @@ def single(documents: list[Document]) -> Document:
     """Return the only document. Raises ValueError if there are several."""
     first, *others = documents or [(None, None)]
     if others:
-        line = others[0][0].start_mark.line + 1
+        second_root, _ = others[0]
+        line = second_root.start_mark.line + 1
         raise ValueError(f"{line}:1: expected one YAML document, but found another document")
     return first
 
@@ -139,14 +140,18 @@ def _translate_errors(text: str) -> Iterator[None]:
 
 
 def _measure(events: Iterator[Any], limit: Limit) -> None:
-    """Count the keys and values of a text. An alias counts as what it refers to."""
+    """Reject a text that is too large or too deep, before any of its values are built.
+
+    An alias counts as what it refers to, because a few nested aliases can expand to gigabytes.
+    A node's size is its number of keys and values, and its height is its number of levels.
+    """
     anchors: dict[str | None, tuple[int, int]] = {}  # the size and the height of each
     parents: list[tuple[str | None, int]] = []  # each open node's anchor, and the count before it
     heights = [0]  # of the stream and of each open node, so far
     for event in events:
         height = 0
         if isinstance(event, yaml.AliasEvent):
-            if event.anchor in dict(parents):
+            if event.anchor in dict(parents):  # the alias is inside the node that it refers to
                 raise RecursionError
             size, height = anchors.get(event.anchor, (1, 1))
             limit.add(size)
@@ -154,8 +159,10 @@ def _measure(events: Iterator[Any], limit: Limit) -> None:
             parents.append((event.anchor, limit.used))
             heights.append(0)
             limit.add(1 + len(getattr(event, "value", "")) // _CHARACTERS_PER_VALUE)
+        # A scalar opens and closes in the same event.
         if isinstance(event, yaml.ScalarEvent | yaml.CollectionEndEvent):
-            (anchor, before), height = parents.pop(), heights.pop() + 1
+            anchor, before = parents.pop()
+            height = heights.pop() + 1
             anchors[anchor] = limit.used - before, height
         heights[-1] = max(heights[-1], height)
         if len(parents) + height > _MAX_DEPTH:
