@@ -99,29 +99,33 @@ def listening_ports(pid: int) -> list[int]:
     for descriptor in Path(f"/proc/{pid}/fd").glob("*"):
         with suppress(OSError):
             sockets.add(str(descriptor.readlink()))
-    # Columns: 1 is the local address and port in hex, 3 the state, and 9 the socket's inode.
-    rows = map(str.split, Path("/proc/net/tcp").read_text(encoding="ascii").splitlines()[1:])
-    return sorted(
-        int(row[1].partition(":")[2], 16)
-        for row in rows
-        if row[1].startswith(_LOOPBACK) and row[3] == _LISTEN and f"socket:[{row[9]}]" in sockets
-    )
+    ports = []
+    for line in Path("/proc/net/tcp").read_text(encoding="ascii").splitlines()[1:]:
+        columns = line.split()
+        local, state, inode = columns[1], columns[3], columns[9]
+        address, _, hex_port = local.partition(":")  # such as 0100007F:1F90
+        if address == _LOOPBACK and state == _LISTEN and f"socket:[{inode}]" in sockets:
+            ports.append(int(hex_port, 16))
+    return sorted(ports)
 
 
 def _watch(*, ports: bool) -> None:
     pid, requests = 0, socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
-    # Poll every half second until stdin (descriptor 0) closes.
-    inputs = [0, requests.fileno()]
-    while 0 not in (ready := select.select(inputs, [], [], 0.5 if pid else 0.05)[0]):
+    stdin, stdout = 0, 1
+    while True:
+        seconds = 0.5 if pid else 0.05  # poll faster until the command has started
+        ready, _, _ = select.select([stdin, requests.fileno()], [], [], seconds)
+        if stdin in ready:  # it was closed
+            break
         with suppress(OSError, ValueError):  # the command has not started yet
             if not pid:
                 pid, uid, gid = json.loads(_PROCESS.read_bytes())
                 _become(uid, gid)
                 requests.bind(str(_REQUESTS))
             if ports:
-                os.write(1, "".join(f"{port}\n" for port in listening_ports(pid)).encode())
+                os.write(stdout, "".join(f"{port}\n" for port in listening_ports(pid)).encode())
         if ready:  # after the ports, so that a URL is forwarded before it is opened
-            os.write(1, requests.recv(4096))
+            os.write(stdout, requests.recv(4096))
     if pid:
         os.kill(pid, signal.SIGINT)
 

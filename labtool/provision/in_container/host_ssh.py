@@ -24,6 +24,7 @@ from labtool import paths, process
 from labtool.provision.host import container_exec
 from labtool.provision.in_container import agent
 
+# The first three are also the file descriptors. `_STDIN` without data means the end of the input.
 _STDIN, _STDOUT, _STDERR, _SIZE, _EXIT = (bytes([number]) for number in range(5))
 _CHUNK = 1 << 16
 _SSH_FAILED = 255
@@ -47,8 +48,11 @@ def main(arguments: list[str]) -> int:
                     send(_STDIN + chunk)
                 send(_STDIN)
 
+        def send_size(columns: int, lines: int) -> None:
+            send(_SIZE + b"%d %d" % (columns, lines))
+
         if terminal:
-            stack.enter_context(container_exec.raw_terminal(lambda *s: send(_SIZE + b"%d %d" % s)))
+            stack.enter_context(container_exec.raw_terminal(send_size))
         threading.Thread(target=upload, daemon=True).start()
         while not (message := host.recv_bytes()).startswith(_EXIT):
             container_exec.write_all(message[0], message[1:])
@@ -59,7 +63,10 @@ def serve(stream: socket.socket) -> None:
     """Run ssh for one `main`, until either of them exits."""
     with suppress(OSError, EOFError), Connection(stream.detach()) as client:
         arguments, terminal, term = json.loads(client.recv_bytes())
-        writer, reader = os.openpty() if terminal else reversed(os.pipe())
+        if terminal:
+            writer, reader = os.openpty()
+        else:
+            reader, writer = os.pipe()
         try:
             ssh = subprocess.Popen(
                 _command(arguments), stdin=reader, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
@@ -74,14 +81,22 @@ def serve(stream: socket.socket) -> None:
         inputs = (Connection(os.dup(client.fileno())), ssh, writer)
         threading.Thread(target=_receive_input, args=inputs, daemon=True).start()
         with ssh:
-            pipes = {p.fileno(): k for p, k in ((ssh.stdout, _STDOUT), (ssh.stderr, _STDERR)) if p}
-            while pipes:
-                for pipe in select.select([*pipes], [], [])[0]:
-                    if chunk := os.read(pipe, _CHUNK):
-                        client.send_bytes(pipes[pipe] + chunk)
-                    else:
-                        del pipes[pipe]
-        client.send_bytes(_EXIT + bytes([_SSH_FAILED if ssh.returncode < 0 else ssh.returncode]))
+            _send_output(ssh, client)
+        was_killed = ssh.returncode < 0
+        client.send_bytes(_EXIT + bytes([_SSH_FAILED if was_killed else ssh.returncode]))
+
+
+def _send_output(ssh: subprocess.Popen[bytes], client: Connection) -> None:
+    """Forward ssh's stdout and stderr until both are closed."""
+    streams = {_STDOUT: ssh.stdout, _STDERR: ssh.stderr}
+    prefixes = {stream.fileno(): prefix for prefix, stream in streams.items() if stream}
+    while prefixes:
+        readable, _, _ = select.select(list(prefixes), [], [])
+        for descriptor in readable:
+            if chunk := os.read(descriptor, _CHUNK):
+                client.send_bytes(prefixes[descriptor] + chunk)
+            else:
+                del prefixes[descriptor]
 
 
 def _command(arguments: list[str]) -> list[str]:

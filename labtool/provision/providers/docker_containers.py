@@ -80,6 +80,23 @@ def _port_bindings(topology: Topology, node: Node) -> dict[Any, list[tuple[str, 
     return bindings
 
 
+def _mounts(topology: Topology, node: Node, labels: dict[str, str]) -> list[Mount]:
+    """Return the volumes of a node's components, and the host paths from lab.yaml."""
+    is_vm = topology.capabilities(node).virtual_hardware
+    # A VM's root disk is in its container, and its etcd disk is in the volume.
+    with_volume = {"etcd"} if is_vm else set(_VOLUMES)
+    volumes = [
+        Mount(_VOLUMES[c.name], f"{node.machine}-{c.name}", type="volume", labels=labels)
+        for c in topology.components(node)
+        if c.name in with_volume
+    ]
+    host_paths = [
+        Mount(m["node_path"], m["host_path"], type="bind", read_only=m["read_only"])
+        for m in topology.mounts(node)
+    ]
+    return volumes + host_paths
+
+
 def create(
     api: APIClient, topology: Topology, node: Node, privileges: dict[str, Any], image: str
 ) -> None:
@@ -98,16 +115,7 @@ def create(
     owner = owners.labels(topology.name)
     labels = {LABEL_LAB: topology.name, LABEL_NODE: node.name, **owner}
     is_vm = topology.capabilities(node).virtual_hardware
-    # A VM's root disk is in its container, and its etcd disk is in the volume.
-    mounts = [
-        Mount(_VOLUMES[c.name], f"{node.machine}-{c.name}", type="volume", labels=labels)
-        for c in topology.components(node)
-        if c.name in ({"etcd"} if is_vm else _VOLUMES)
-    ]
-    mounts += [
-        Mount(m["node_path"], m["host_path"], type="bind", read_only=m["read_only"])
-        for m in topology.mounts(node)
-    ]
+    mounts = _mounts(topology, node, labels)
     ports = _port_bindings(topology, node)
     addresses = docker_networks.addresses(topology, node)
     host_config = api.create_host_config(

@@ -99,11 +99,8 @@ def download_urls() -> list[str]:
             f"{problem}, and labtool cannot download it for {architecture()}",
             next_step=f"install Go {required_version()} from https://go.dev/dl/",
         )
-    proxies = [proxy.strip().rstrip("/") for proxy in re.split("[,|]", _goproxy())]
-    # Go ignores everything after either keyword, and assumes HTTPS if a URL has no scheme.
-    end = next((i for i, proxy in enumerate(proxies) if proxy in {"off", "direct"}), None)
-    bases = [proxy if "://" in proxy else f"https://{proxy}" for proxy in proxies[:end] if proxy]
-    if not (bases := [base for base in bases if base.startswith(("http://", "https://"))]):
+    bases = _http_proxies()
+    if not bases:
         raise ArtifactError(
             f"{problem}, and GOPROXY lists no HTTP proxy to download it from",
             next_step=f"export GOPROXY={_DEFAULT_PROXY}",
@@ -111,12 +108,29 @@ def download_urls() -> list[str]:
     return [f"{_with_login(base)}/{_MODULE}/@v/{_module_version()}.zip" for base in bases]
 
 
+def _http_proxies() -> list[str]:
+    """Return the HTTP URLs in a GOPROXY such as `https://a.example,b.example|direct`."""
+    urls = []
+    for item in re.split("[,|]", _goproxy()):
+        proxy = item.strip().rstrip("/")
+        if proxy in {"off", "direct"}:  # Go ignores everything after either keyword
+            break
+        if proxy.startswith(("http://", "https://")):
+            urls.append(proxy)
+        elif proxy and "://" not in proxy:
+            urls.append(f"https://{proxy}")
+    return urls
+
+
 def _goproxy() -> str:
     """Return GOPROXY from the environment, or else from the file that `go env -w` writes."""
-    file, stored = Path(os.environ.get("GOENV") or platformdirs.user_config_path("go") / "env"), []
+    file = Path(os.environ.get("GOENV") or platformdirs.user_config_path("go") / "env")
+    stored: list[str] = []
     with suppress(OSError):
         stored = re.findall(r"^GOPROXY=(.+)", file.read_text("utf-8"), re.MULTILINE)
-    return os.environ.get("GOPROXY") or (stored or [_DEFAULT_PROXY])[-1]
+    if from_environment := os.environ.get("GOPROXY"):
+        return from_environment
+    return stored[-1] if stored else _DEFAULT_PROXY
 
 
 def _with_login(url: str) -> str:

@@ -66,7 +66,9 @@ def plan(parts: Sequence[ArtifactPart]) -> Plan:
     built = {part: "" for part in parts if source == "build" and part.module}
     _require_buildable(dict.fromkeys(built, "the source is set to build"))
     fetched = {}
-    for part in (part for part in parts if part not in built):
+    for part in parts:
+        if part in built:
+            continue
         try:
             if part_sources := checksums.verified_sources(part):
                 fetched[part] = part_sources
@@ -75,17 +77,9 @@ def plan(parts: Sequence[ArtifactPart]) -> Plan:
         except ArtifactError as error:
             built[part] = f"{part.name} {part.version}: {error.what}\n{RETRY}"
     if source == "auto":
-        unreachable = reachability.unreachable(s for option in fetched.values() for s in option)
-        hosts = "; ".join(unreachable.values())
-        for part, part_sources in tuple(fetched.items()):
-            blocked = [s for s in part_sources if s.host in unreachable]
-            if not blocked:
-                continue
-            if alternative := checksums.alternative_sources(part, blocked, unreachable):
-                fetched[part] = alternative
-            else:
-                built[part] = f"cannot reach the upstream release servers: {hosts}\n{RETRY}"
-                del fetched[part]
+        reachable = _avoid_unreachable_hosts(fetched)
+        fetched = dict(reachable.fetched)
+        built.update(reachable.built)
     _require_buildable(built)
     if source == "release" and built:
         raise ArtifactError(
@@ -93,6 +87,22 @@ def plan(parts: Sequence[ArtifactPart]) -> Plan:
             cause="\n".join(built.values()),
             next_step="use --source auto to build them from pinned sources",
         )
+    return Plan(fetched, built)
+
+
+def _avoid_unreachable_hosts(wanted: Mapping[ArtifactPart, tuple[Source, ...]]) -> Plan:
+    """Probe the hosts. A part on an unreachable one comes from another host, or else is built."""
+    unreachable = reachability.unreachable(s for option in wanted.values() for s in option)
+    reasons = "; ".join(unreachable.values())
+    fetched, built = {}, {}
+    for part, part_sources in wanted.items():
+        blocked = [source for source in part_sources if source.host in unreachable]
+        if not blocked:
+            fetched[part] = part_sources
+        elif alternative := checksums.alternative_sources(part, blocked, unreachable):
+            fetched[part] = alternative
+        else:
+            built[part] = f"cannot reach the upstream release servers: {reasons}\n{RETRY}"
     return Plan(fetched, built)
 
 
@@ -105,11 +115,14 @@ def _require_buildable(to_build: Mapping[ArtifactPart, str]) -> None:
     for part, reason in to_build.items():
         if part.buildable:
             continue
-        host = sources.download_options(part, architecture())[0][-1].host
-        why = (
-            "only pinned patch releases can be built" if part.module else "labtool cannot build it"
-        )
-        setting = ", and with LABTOOL_SOURCE=auto" if part.module else ""
+        preferred_sources = sources.download_options(part, architecture())[0]
+        host = preferred_sources[-1].host
+        if part.module:
+            why = "only pinned patch releases can be built"
+            setting = ", and with LABTOOL_SOURCE=auto"
+        else:
+            why = "labtool cannot build it"
+            setting = ""
         raise ArtifactError(
             f"{part.name} {part.version} was not downloaded, and {why}",
             cause=reason.removesuffix(f"\n{RETRY}"),

@@ -55,10 +55,13 @@ class Source:
 
 
 def _file(address: str, binaries: Mapping[str, str], sums: str = ".sha256") -> Source:
-    """Return a file source. `sums` is a checksum suffix, a sibling file's name, or empty."""
-    is_suffix = not sums or sums.startswith(".")
-    sums_address = address + sums if is_suffix else f"{address.rpartition('/')[0]}/{sums}"
-    return Source(address, binaries, sums_address)
+    """Return a file source. `sums` is as in `_ReleaseFile`."""
+    if not sums:
+        return Source(address, binaries, sums=address)
+    if sums.startswith("."):
+        return Source(address, binaries, sums=address + sums)
+    directory, _, _ = address.rpartition("/")
+    return Source(address, binaries, sums=f"{directory}/{sums}")
 
 
 def _kubernetes(version: str, arch: str) -> list[tuple[Source, ...]]:
@@ -71,38 +74,60 @@ def _kubernetes(version: str, arch: str) -> list[tuple[Source, ...]]:
         name: Source(f"registry.k8s.io/{name}:{version}", {name: f"usr/local/bin/{name}"})
         for name in _IN_IMAGES
     }
-    return [tuple((files | images).values()), tuple(files.values())]
+    images_where_possible = files | images
+    return [tuple(images_where_possible.values()), tuple(files.values())]
 
 
-# Each entry has the GitHub project (or another host), the file name, the binaries' directory in the
-# archive (None if the file is the binary) and the checksum file. containerd's static archive is
-# used because the other one needs a newer libc than nodes may have.
-_PLUGINS = ("containernetworking/plugins", "cni-plugins-linux-{arch}-{version}.tgz", "", ".sha256")
+@dataclass(frozen=True, slots=True)
+class _ReleaseFile:
+    """Where a project publishes a file. `_file_source` fills in the placeholders.
+
+    Attributes:
+        project: a GitHub project such as `etcd-io/etcd`, or a directory on another host.
+        directory: the binaries' directory in the archive. The default is its root.
+        sums: the checksum file, as a suffix of `name` or as a file beside it. Empty if none exists.
+        is_archive: false if the file is the binary itself.
+    """
+
+    project: str
+    name: str
+    directory: str = ""
+    sums: str = ".sha256"
+    is_archive: bool = True
+
+
+_PLUGINS = _ReleaseFile("containernetworking/plugins", "cni-plugins-linux-{arch}-{version}.tgz")
 _FILES = {
-    "etcd": (
+    "etcd": _ReleaseFile(
         "etcd-io/etcd",
         "etcd-{version}-linux-{arch}.tar.gz",
-        "etcd-{version}-linux-{arch}/",
-        "SHA256SUMS",
+        directory="etcd-{version}-linux-{arch}/",
+        sums="SHA256SUMS",
     ),
-    "containerd": (
+    # The archive that is not static needs a newer libc than nodes may have.
+    "containerd": _ReleaseFile(
         "containerd/containerd",
         "containerd-static-{number}-linux-{arch}.tar.gz",
-        "bin/",
-        ".sha256sum",
+        directory="bin/",
+        sums=".sha256sum",
     ),
-    "cri-o": (
+    "cri-o": _ReleaseFile(
         "storage.googleapis.com/cri-o/artifacts",
         "cri-o.{arch}.{version}.tar.gz",
-        "cri-o/bin/",
-        ".sha256sum",
+        directory="cri-o/bin/",
+        sums=".sha256sum",
     ),
-    "runc": ("opencontainers/runc", "runc.{arch}", None, "runc.sha256sum"),
-    "crictl": ("kubernetes-sigs/cri-tools", "crictl-{version}-linux-{arch}.tar.gz", "", ".sha256"),
+    "runc": _ReleaseFile(
+        "opencontainers/runc", "runc.{arch}", sums="runc.sha256sum", is_archive=False
+    ),
+    "crictl": _ReleaseFile("kubernetes-sigs/cri-tools", "crictl-{version}-linux-{arch}.tar.gz"),
     "cni-plugins": _PLUGINS,
     "flannel-cni-plugin": _PLUGINS,
-    "coredns": ("coredns/coredns", "coredns_{number}_linux_{arch}.tgz", "", ".sha256"),
-    **addon_parts.RELEASED_FILES,
+    "coredns": _ReleaseFile("coredns/coredns", "coredns_{number}_linux_{arch}.tgz"),
+    **{
+        part: _ReleaseFile(project, name, directory or "", sums, is_archive=directory is not None)
+        for part, (project, name, directory, sums) in addon_parts.RELEASED_FILES.items()
+    },
 }
 # Each entry has the image and the binaries' directory in it. Most of these parts are published only
 # as images.
@@ -120,22 +145,43 @@ def download_options(part: ArtifactPart, arch: str) -> list[tuple[Source, ...]]:
     """Return the alternative sets of sources that provide a part's binaries, fastest first."""
     if part.name == "kubernetes":
         return _kubernetes(part.version, arch)
-    names = [binary.name for binary in part.binaries]
     options: list[tuple[Source, ...]] = []
     if part.name in _FILES:
-        project, file, directory, sums = _FILES[part.name]
-        fields = {"version": part.version, "number": part.version.removeprefix("v"), "arch": arch}
-        fields["machine"] = arch.replace("amd64", "x86_64")
-        release_url = f"github.com/{project}/releases/download/{part.version}"
-        address = f"{project if '.' in project else release_url}/{file.format(**fields)}"
-        paths = {n: "" if directory is None else f"{directory.format(**fields)}{n}" for n in names}
-        options.append((_file(address, paths, sums.format(**fields)),))
+        options.append((_file_source(part, arch),))
     if part.name in _IMAGES:
-        image, directory = _IMAGES[part.name]
-        # Docker's official images have no "v" in their tags.
-        tag = part.version.removeprefix("v") if "/library/" in image else part.version
-        options.append((Source(f"{image}:{tag}", {n: f"{directory}{n}" for n in names}),))
+        options.append((_image_source(part),))
     return options
+
+
+def _file_source(part: ArtifactPart, arch: str) -> Source:
+    file = _FILES[part.name]
+    placeholders = {
+        "version": part.version,
+        "number": part.version.removeprefix("v"),
+        "arch": arch,
+        "machine": arch.replace("amd64", "x86_64"),
+    }
+    if "." in file.project:  # it starts with a host name
+        location = file.project
+    else:
+        location = f"github.com/{file.project}/releases/download/{part.version}"
+    if file.is_archive:
+        binaries = _paths_in(file.directory.format(**placeholders), part)
+    else:
+        binaries = {binary.name: "" for binary in part.binaries}
+    address = f"{location}/{file.name.format(**placeholders)}"
+    return _file(address, binaries, file.sums.format(**placeholders))
+
+
+def _image_source(part: ArtifactPart) -> Source:
+    image, directory = _IMAGES[part.name]
+    # Docker's official images have no "v" in their tags.
+    tag = part.version.removeprefix("v") if "/library/" in image else part.version
+    return Source(f"{image}:{tag}", _paths_in(directory, part))
+
+
+def _paths_in(directory: str, part: ArtifactPart) -> dict[str, str]:
+    return {binary.name: f"{directory}{binary.name}" for binary in part.binaries}
 
 
 def digests() -> dict[str, str]:

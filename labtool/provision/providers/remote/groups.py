@@ -75,6 +75,10 @@ class Groups:
         members = self._by_name(self.hosts)
         if members[Role.MASTER]:
             return members
+        return self._by_name(self._with_variable_groups())
+
+    def _with_variable_groups(self) -> dict[str, list[str]]:
+        """Return the groups, as if a host with `node_role: master` were in the group `master`."""
         groups = {name: list(hosts) for name, hosts in self.hosts.items()}
         for host, variables in self.variables.items():
             if value := next((variables[key] for key in ROLE_VARIABLES if key in variables), ""):
@@ -83,7 +87,7 @@ class Groups:
         if servers := [host for name in ("True", "true", "yes") for host in groups.get(name, ())]:
             agents = [host for host in groups.get("k3s_cluster", ()) if host not in servers]
             groups |= {"k3s-servers": servers, "k3s-agents": agents}
-        return self._by_name(groups)
+        return groups
 
     def ungrouped(self) -> list[str]:
         """Return the hosts that are in no group and have no mapping."""
@@ -112,8 +116,8 @@ class Groups:
     def _by_name(self, groups: Mapping[str, Sequence[str]]) -> Members:
         """Assign roles by group name. The user's mapping takes precedence over the name."""
         self._require_mapped_names()
-        excluded = {name for name, role in self.mapping.items() if role == "none"}
-        excluded = {host for name in excluded for host in groups.get(name, [name])}
+        mapped_to_none = {name for name, role in self.mapping.items() if role == "none"}
+        excluded = {host for name in mapped_to_none for host in groups.get(name, [name])}
         groups = {
             name: [h for h in hosts if h not in excluded and not self._is_misplaced_group(h)]
             for name, hosts in groups.items()

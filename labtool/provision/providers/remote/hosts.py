@@ -132,10 +132,8 @@ def read(
     except layout.MissingRoleError as error:
         problems = [*inventory.warnings, *dict.fromkeys(inventory.errors.values()), error.what]
         raise ansible_inventory.inventory_error(path, problems, error.next_step) from error
-    selected, problems = inventory.select(arranged.roles), []
-    hosts = tuple(_host(host, arranged, path, problems) for host in selected)
-    if problems:
-        raise ansible_inventory.inventory_error(path, problems)
+    selected = inventory.select(arranged.roles)
+    hosts = _remote_hosts(selected, arranged, path)
     warnings = (*inventory.warnings, *arranged.warnings, *_ignored_variables(selected))
     return LabHosts(hosts, warnings)
 
@@ -145,12 +143,22 @@ def mapping_for(mapping: Mapping[str, str] | None, existing: Topology | None) ->
     return mapping or (existing.spec["ssh"].get("groups", {}) if existing else {})
 
 
-def _host(host: Host, arranged: HostRoles, path: Path, problems: list[str]) -> RemoteHost:
-    try:
-        options = ssh_config.host_options(host, path)
-    except ValueError as error:
-        problems.append(f"{host.name}: invalid SSH options for {host.destination}: {error}")
-        options = ()
+def _remote_hosts(selected: list[Host], arranged: HostRoles, path: Path) -> tuple[RemoteHost, ...]:
+    """Resolve the SSH options of each host, and report all invalid ones in one error."""
+    hosts, problems = [], []
+    for host in selected:
+        try:
+            options = ssh_config.host_options(host, path)
+        except ValueError as error:
+            problems.append(f"{host.name}: invalid SSH options for {host.destination}: {error}")
+        else:
+            hosts.append(_host(host, arranged, options))
+    if problems:
+        raise ansible_inventory.inventory_error(path, problems)
+    return tuple(hosts)
+
+
+def _host(host: Host, arranged: HostRoles, options: tuple[tuple[str, str], ...]) -> RemoteHost:
     return RemoteHost(
         machine=host.name,
         role=arranged.roles[host.name],

@@ -65,8 +65,10 @@ class _Manager(InventoryManager):  # type: ignore[misc]
 
     def parse_source(self, source: str, cache: bool = False) -> bool:  # noqa: FBT001, FBT002
         with suppress(ValueError, LookupError, TypeError):
-            if Path(source).is_file() and yaml_file.read(Path(source))[1]["ssh"]["inventory"]:
-                return False
+            if Path(source).is_file():
+                _, values = yaml_file.read(Path(source))
+                if values["ssh"]["inventory"]:
+                    return False
         return bool(super().parse_source(source, cache))
 
 
@@ -74,7 +76,9 @@ def _limit_ranges(loader: _Loader, source: str) -> None:
     """Make Ansible's inventory plugins exit before they expand too many hosts."""
     # The INI and YAML plugins inherit this method from a private base class.
     base = next(c for c in BaseInventoryPlugin.__mro__ if "_expand_hostpattern" in vars(c))
-    expand, seen, total = base._expand_hostpattern, set[str](), 0  # noqa: SLF001
+    expand = base._expand_hostpattern  # noqa: SLF001
+    seen: set[str] = set()  # several groups may list the same range
+    total = 0
 
     def limited(plugin: Any, pattern: str) -> Any:
         nonlocal total
@@ -129,7 +133,8 @@ def read(
     for name in _candidates(groups, mapping, limit):
         host = manager.hosts[name]
         try:
-            hosts.append(entry := _host(host, variables.get_vars(host=host), loader, known))
+            entry = _host(host, variables.get_vars(host=host), loader, known)
+            hosts.append(entry)
             arguments = (*entry["arguments"], entry["destination"])
             if restricted and any(map(_SSH_FILE.match, arguments)):
                 errors[name] = "the ssh options -E and -F are disabled"
@@ -144,11 +149,14 @@ def _candidates(
     """Omit unrelated hosts, which may be numerous, unless only variables can tell the roles."""
     with suppress(UsageError):  # the caller reports it
         members = Groups(groups, mapping).members()
-        if limit and (count := len(set().union(*members.values()))) > limit:
+        with_role = {host for hosts in members.values() for host in hosts}
+        count = len(with_role)
+        if limit and count > limit:
             sys.exit(f"found {count} hosts with a role; a lab has at most {NODES_MAX} nodes")
         if members[Role.MASTER]:
-            standard = (groups.get(name, ()) for name in STANDARD)
-            names = {host for hosts in (*members.values(), *standard, groups) for host in hosts}
+            in_standard_group = {host for name in STANDARD for host in groups.get(name, ())}
+            # Only its variables show whether a host with a group's name is a misplaced group.
+            names = with_role | in_standard_group | set(groups)
             return [host for host in groups["all"] if host in names]
     return groups["all"]
 
