@@ -137,12 +137,7 @@ def ensure_packages(
         can_build_cni_images and bool(cni_images.missing(release, spec.cni))
     )
     if needs_mmdebstrap:
-        # Only a pull shows whether a firewall blocks the hosts that serve the image's layers.
-        image = base_image.available()
-        if image and not engine.has_image(image):
-            with console.step(f"Pull {image}") as step:
-                if not base_image.pull():
-                    step.fail("using mmdebstrap instead")
+        _pull_base_image(console)
         needs_mmdebstrap = not base_image.available()
     # A part is a group of binaries that are built from one source.
     compile_reasons = artifacts.parts_to_build(release)
@@ -154,6 +149,18 @@ def ensure_packages(
         why = f"building the node image requires {', '.join(missing)}"
         cause = failures.explain([*compile_reasons.values(), pull_problem])
         install_packages(console, missing, why, install=install, cause=cause)
+
+
+def _pull_base_image(console: Console) -> None:
+    """Pull the image now: only a pull shows whether a firewall blocks the hosts of its layers."""
+    from labtool.provision.artifacts.node import base_image  # noqa: PLC0415 - slow import
+
+    image = base_image.available()
+    if not image or engine.has_image(image):
+        return
+    with console.step(f"Pull {image}") as step:
+        if not base_image.pull():
+            step.fail("using mmdebstrap instead")
 
 
 def node_image_present(spec: LabSpec) -> bool:

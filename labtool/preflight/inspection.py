@@ -119,9 +119,11 @@ def restore_settings(topology: Topology, console: Console) -> None:
     if not topology.shares_host:
         return
     findings = software_checks.check_kernel(topology, kernel.gather())
-    _warn(resource_checks.check_limits(topology, daemon := docker_engine.facts()), console)
+    daemon = docker_engine.facts()
+    _warn(resource_checks.check_limits(topology, daemon), console)
     findings += resource_checks.check_inotify(topology, host_facts.gather(), daemon)
-    _warn(apply_fixes(root_step.collect(f for f in findings if f.fix), console), console)
+    fixable = root_step.collect(finding for finding in findings if finding.fix)
+    _warn(apply_fixes(fixable, console), console)
 
 
 def enforce(findings: Sequence[Finding], console: Console) -> None:
@@ -152,7 +154,8 @@ def require(findings: Sequence[Finding]) -> None:
     if not failed:
         return
     lines, fixes = [], list[str]()
-    for finding in (*(f for f in findings if f.name == root_step.NAME), *failed):
+    root_steps = [f for f in findings if f.name == root_step.NAME]
+    for finding in (*root_steps, *failed):
         lines.append(f"{finding.name}: {finding.what}")
         if finding.advice not in {"", *fixes} and not finding.fix:
             lines.append(f"  fix: {finding.advice}")
@@ -177,7 +180,10 @@ def apply_fixes(findings: Sequence[Finding], console: Console) -> list[Finding]:
 def _apply_fix(finding: Finding, console: Console) -> Finding:
     command = shlex.join(finding.fix)
     try:
-        (vm.run_as_root if location.in_dedicated_vm() else process.run)(finding.fix)
+        if location.in_dedicated_vm():
+            vm.run_as_root(finding.fix)
+        else:
+            process.run(finding.fix)
     except LabtoolError as error:  # the command may not be installed
         reason = error.cause.splitlines()[-1] if error.cause else str(error).splitlines()[0]
         return replace(finding, what=f"{finding.what} ({command}: {reason})")

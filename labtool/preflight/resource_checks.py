@@ -6,6 +6,7 @@ The checks are pure functions of gathered facts, and each finding includes the m
 from __future__ import annotations
 
 import itertools
+import math
 from collections.abc import Sequence
 
 from labtool.model.plan import vm_sizes
@@ -76,8 +77,8 @@ def _inotify(kind: str, limit: int, needed: int, step: int, minimum: int = 0) ->
     name = f"inotify {kind}"
     if limit >= needed:
         return Finding(Level.OK, name, f"{limit} (about {needed} needed)")
-    # Round the needed value up to a multiple of `step`.
-    setting = f"fs.inotify.max_user_{kind}={max(step, -(-needed // step) * step)}"
+    suggested = max(step, math.ceil(needed / step) * step)
+    setting = f"fs.inotify.max_user_{kind}={suggested}"
     return Finding(
         Level.FAIL if 0 < limit < minimum else Level.WARN,  # 0: the limit could not be read
         name,
@@ -209,9 +210,10 @@ def check_disk(topology: Topology, engine: EngineFacts, facts: ResourceFacts) ->
     """Check the disk space for node data in Docker's directory, and for builds in the cache."""
     docker_bytes = len(topology.nodes) * _NODE_DISK_MIB * MIB
     docker_bytes += len(topology.cri_o_nodes) * _CRI_O_DISK_MIB * MIB
-    docker_bytes += 0 if facts.image_present else _IMAGE_DISK_GIB * GIB
-    binaries_gib = _BUILD_DISK_GIB if facts.compiles else _FETCH_DISK_GIB
-    cache_bytes = 0 if facts.image_present else binaries_gib * GIB
+    cache_bytes = 0
+    if not facts.image_present:
+        docker_bytes += _IMAGE_DISK_GIB * GIB
+        cache_bytes = (_BUILD_DISK_GIB if facts.compiles else _FETCH_DISK_GIB) * GIB
     if facts.same_disk:
         docker_bytes, cache_bytes = docker_bytes + cache_bytes, 0
     findings = []
