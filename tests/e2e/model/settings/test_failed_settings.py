@@ -57,7 +57,6 @@ BAD_FLAGS = {
     "kubelet": ("kubelet.typo=1", "unknown flag: --typo"),
     "etcd": ("etcd.typo=1", "not defined: -typo"),
     "kube-apiserver": ("apiserver.typo=1", "unknown flag: --typo"),
-    # The controller manager passes its health check first, and exits once it is the leader.
     "kube-controller-manager": ("controller_manager.cidr-allocator-type=Typo", "Typo"),
     "kube-scheduler": ("scheduler.typo=1", "unknown flag: --typo"),
 }
