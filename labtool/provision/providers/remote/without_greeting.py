@@ -7,6 +7,8 @@ Otherwise, a greeting from .bashrc would corrupt an archive that is streamed ove
 
 from __future__ import annotations
 
+import os
+import select
 import subprocess
 import sys
 from io import BufferedReader
@@ -26,9 +28,19 @@ def main(argv: list[str]) -> int:
                 break
         # Pass on whatever has arrived, because the caller may wait for it before it writes more.
         while data := cast("BufferedReader", ssh.stdout).read1(1 << 16):
-            sys.stdout.buffer.write(data)
-            sys.stdout.buffer.flush()
+            _write(data)
     return ssh.returncode
+
+
+def _write(data: bytes) -> None:
+    """Write everything to stdout. ssh makes stdin non-blocking, and both may be the same socket."""
+    while data:
+        try:
+            written = os.write(sys.stdout.fileno(), data)
+        except BlockingIOError:
+            select.select([], [sys.stdout], [])
+        else:
+            data = data[written:]
 
 
 if __name__ == "__main__":

@@ -5,8 +5,11 @@ from __future__ import annotations
 import select
 import subprocess
 import sys
+import time
+from contextlib import closing
 
 from labtool import process
+from labtool.clients.nodes.agent import Channel
 from labtool.provision.providers.remote import without_greeting
 from labtool.provision.providers.remote.connection import START_MARKER
 
@@ -22,3 +25,13 @@ def test_each_response_arrives_while_the_command_still_runs():
             assert select.select([child.stdout], [], [], 60)[0]
             assert child.stdout.read(100) == request
     assert child.returncode == 0
+
+
+def test_slow_reader_gets_all_output_although_ssh_makes_the_socket_non_blocking():
+    size = 2_000_000
+    ssh = f"import os; os.set_blocking(0, False); print({START_MARKER!r}); print('x' * {size})"
+    with closing(Channel([*without_greeting.COMMAND, sys.executable, "-c", ssh])) as channel:
+        channel.responses.peek()
+        time.sleep(0.2)  # the socket's buffer fills up
+        received = len(channel.responses.readline())
+    assert received == size + 1
