@@ -133,12 +133,13 @@ def ensure_packages(
 
     release = _release(spec)
     can_build_cni_images = cni_images.buildable(release, spec.cni)
-    needs_mmdebstrap = not artifacts.rootfs_entry().present or (
+    needs_rootfs = not artifacts.rootfs_entry().present or (
         can_build_cni_images and bool(cni_images.missing(release, spec.cni))
     )
-    if needs_mmdebstrap:
+    if needs_rootfs:
         _pull_base_image(console)
-        needs_mmdebstrap = not base_image.available()
+    # A root file system is built in a container of the base image, or else with mmdebstrap here.
+    needs_mmdebstrap = needs_rootfs and not base_image.available()
     # A part is a group of binaries that are built from one source.
     compile_reasons = artifacts.parts_to_build(release)
     missing = resources.needed_packages(

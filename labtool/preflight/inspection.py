@@ -154,6 +154,7 @@ def require(findings: Sequence[Finding]) -> None:
     if not failed:
         return
     lines, fixes = [], list[str]()
+    # The root step is one command that applies every `fix`, so those need no advice of their own.
     root_steps = [f for f in findings if f.name == root_step.NAME]
     for finding in (*root_steps, *failed):
         lines.append(f"{finding.name}: {finding.what}")

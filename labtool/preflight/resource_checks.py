@@ -61,14 +61,24 @@ def check_inotify(topology: Topology, host: HostFacts, engine: EngineFacts) -> l
     per_node = {
         role: count + shim_instances.get(role, 0) for role, count in INOTIFY_INSTANCES.items()
     }
-    instances = sum(per_node[n.role] for n in topology.nodes)
-    minimum = instances + _INOTIFY_RESERVED
-    instances += other_lab_nodes * per_node[Role.MASTER] + _INOTIFY_HEADROOM
-    watches = sum(INOTIFY_WATCHES[n.role] for n in topology.nodes)
-    watches += other_lab_nodes * INOTIFY_WATCHES[Role.MASTER]
+    own_instances = sum(per_node[node.role] for node in topology.nodes)
+    other_instances = other_lab_nodes * per_node[Role.MASTER]
+    own_watches = sum(INOTIFY_WATCHES[node.role] for node in topology.nodes)
+    other_watches = other_lab_nodes * INOTIFY_WATCHES[Role.MASTER]
     return [
-        _inotify("instances", host.inotify_instances, instances, _INOTIFY_STEP, minimum),
-        _inotify("watches", host.inotify_watches, watches, _WATCHES_STEP),
+        _inotify(
+            "instances",
+            limit=host.inotify_instances,
+            needed=own_instances + other_instances + _INOTIFY_HEADROOM,
+            step=_INOTIFY_STEP,
+            minimum=own_instances + _INOTIFY_RESERVED,
+        ),
+        _inotify(
+            "watches",
+            limit=host.inotify_watches,
+            needed=own_watches + other_watches,
+            step=_WATCHES_STEP,
+        ),
     ]
 
 
@@ -214,17 +224,23 @@ def check_disk(topology: Topology, engine: EngineFacts, facts: ResourceFacts) ->
     if not facts.image_present:
         docker_bytes += _IMAGE_DISK_GIB * GIB
         cache_bytes = (_BUILD_DISK_GIB if facts.compiles else _FETCH_DISK_GIB) * GIB
-    if facts.same_disk:
-        docker_bytes, cache_bytes = docker_bytes + cache_bytes, 0
-    findings = []
-    if engine.answer is PingResult.READY and engine.is_local:
+
+    def docker_disk(needed: int) -> Finding:
         label, nodes = f"disk {engine.root_dir}", len(topology.nodes)
-        findings.append(_disk(label, facts.engine_disk_free, docker_bytes, nodes, engine.stopped))
-    elif facts.same_disk:
-        cache_bytes = docker_bytes
-    if cache_bytes:
-        findings.append(_disk("disk of the cache", facts.cache_disk_free, cache_bytes, 0))
-    return findings
+        return _disk(label, facts.engine_disk_free, needed, nodes, engine.stopped)
+
+    def cache_disk(needed: int) -> list[Finding]:
+        if not needed:
+            return []
+        return [_disk("disk of the cache", facts.cache_disk_free, needed, nodes=0)]
+
+    can_measure_docker = engine.answer is PingResult.READY and engine.is_local
+    if facts.same_disk:
+        total = docker_bytes + cache_bytes
+        return [docker_disk(total)] if can_measure_docker else cache_disk(total)
+    if can_measure_docker:
+        return [docker_disk(docker_bytes), *cache_disk(cache_bytes)]
+    return cache_disk(cache_bytes)
 
 
 def _disk(name: str, free: int, needed: int, nodes: int, stopped: Sequence[str] = ()) -> Finding:

@@ -37,7 +37,9 @@ def _acceleration(topology: Topology, *, kvm: bool) -> Finding:
 
 def _sizes(topology: Topology, host: HostFacts) -> list[Finding]:
     findings = []
-    for node in {node.role: node for node in reversed(topology.vm_nodes)}.values():
+    # Check one VM of each role. In reverse order, the first one overwrites the others.
+    first_by_role = {node.role: node for node in reversed(topology.vm_nodes)}
+    for node in first_by_role.values():
         size = vm_sizes.of(topology, node)
         minimum = vm_sizes.MINIMUMS[node.role]
         for field, value, needed, unit in (
@@ -56,6 +58,7 @@ def _sizes(topology: Topology, host: HostFacts) -> list[Finding]:
 def _disks(topology: Topology, free: int) -> Finding:
     """Fail if the image does not fit, and warn if the disks could fill the host's."""
     vms, free_gib = topology.vm_nodes, free // GIB
+    # Each VM has a root disk, and an etcd member has a second one.
     count = len(vms) + sum(node in topology.etcd_members for node in vms)
     if free_gib < _IMAGE_GIB:
         what = f"{free_gib} GiB free; VMs need at least {_IMAGE_GIB} GiB"

@@ -156,7 +156,8 @@ def build(topology: Topology, state: Path) -> dict[str, Any]:
     # Plays refer to these groups, so they must be defined even if they are empty.
     remote = [n for n in topology.nodes if not topology.capabilities(n).has_container]
     children["remote"] = {"hosts": {n.machine: {} for n in remote}}
-    # The nodes of a stock lab are prepared like those of a blank lab.
+    # The user runs kubeadm in a blank lab, and labtool does in a stock lab. The nodes of both are
+    # prepared in the same way, so `blank` lists both.
     for group, applies in (("blank", topology.by_kubeadm), ("stock", topology.stock)):
         children[group] = {"hosts": {n.machine: {} for n in topology.cluster_nodes if applies}}
     children["settled"] = {"hosts": {}}

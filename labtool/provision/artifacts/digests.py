@@ -91,7 +91,10 @@ def rootfs_entry() -> Entry:
     """
     current = current_rootfs()
     manifests = store.parts_dir().glob(f"{ROOTFS}-*/{store.MANIFEST}")
-    if current.present or not (older := [json.loads(m.read_bytes()) for m in manifests]):
+    if current.present:
+        return current
+    older = [json.loads(manifest.read_bytes()) for manifest in manifests]
+    if not older:
         return current
     newest = max(older, key=lambda manifest: manifest.get("built", ""))
     return Entry(ROOTFS, newest["version"], newest["inputs"])

@@ -104,7 +104,8 @@ def obtain_parts(wanted: Collection[ArtifactPart], console: Console, *, nodes: b
 
     with store.build_lock(console) as announce:
         # Another process may have built them while this one waited for the lock.
-        missing, rootfs = _missing(wanted), rootfs_entry() if nodes else None
+        missing = _missing(wanted)
+        rootfs = rootfs_entry() if nodes else None
         plan = obtain.plan(missing)
         _require_compilers(plan.built)
         to_build = dict(plan.built)
@@ -113,7 +114,8 @@ def obtain_parts(wanted: Collection[ArtifactPart], console: Console, *, nodes: b
                 announce("upstream releases")
                 with console.step(f"Download {len(plan.fetched)} upstream releases") as step:
                     entries = {part: builder.entry(part) for part in plan.fetched}
-                    to_build |= obtain.download_parts(plan.fetched, entries, step)
+                    failed_downloads = obtain.download_parts(plan.fetched, entries, step)
+                    to_build |= failed_downloads
 
             def on_start(description: str) -> None:
                 check_rootfs()
@@ -188,7 +190,7 @@ def _build(
 
     *smaller, largest = ordered
     with prefetch.downloading_modules(ordered):
-        with prefetch.compiling(largest):
+        with prefetch.compiling(largest):  # in the background, on idle cores
             for part in smaller:
                 build(part)
         build(largest)
@@ -221,7 +223,7 @@ def ensure_node_image(versions: Versions, console: Console, cni: str = DEFAULT_C
         return tag
     update_rootfs(console)
     build_parts(versions, console)
-    tag = node_image_tag(versions, cni)
+    tag = node_image_tag(versions, cni)  # a new root file system changes it
     # It imports jinja2 and the Docker SDK, which only a build needs.
     from labtool.provision.artifacts.node import node_image  # noqa: PLC0415
 
@@ -229,10 +231,9 @@ def ensure_node_image(versions: Versions, console: Console, cni: str = DEFAULT_C
         if engines.image_exists(tag):
             return tag
         announce("the node image")
-        for leftover in (
-            name for name in engines.node_tags() if name.startswith(engines.untested_tag_prefix())
-        ):
-            engines.remove_image(leftover)
+        for name in engines.node_tags():
+            if name.startswith(engines.untested_tag_prefix()):  # left by an interrupted build
+                engines.remove_image(name)
         return node_image.build(
             versions,
             rootfs_entry().path / debian.ROOTFS,

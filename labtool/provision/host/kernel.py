@@ -101,9 +101,11 @@ def gather(proc: Path = Path("/proc"), boot: Path = Path("/boot")) -> KernelFact
     # The name is the first column of /proc/modules, and the last of /proc/filesystems.
     loaded = _column(read_text(proc / "modules"), 0) | _column(read_text(proc / "filesystems"), -1)
     loaded |= {f for f in _LINK_TYPES - loaded - listed if _can_create_link(f, config)}
+    present, absent = _classify(_OPTIONS, config, listed, loaded)
     return KernelFacts(
-        release,
-        *_classify(_OPTIONS, config, listed, loaded),
+        release=release,
+        present=present,
+        absent=absent,
         br_netfilter_loaded=(proc / "sys/net/bridge").exists(),
         swap_bytes=_swap_bytes(proc / "swaps"),
         ipv6=_ipv6(proc / _IPV6_OFF),
@@ -121,10 +123,13 @@ def proxy_facts(release: str, config: str, listed: str, loaded: str) -> KernelFa
         listed: lines of its modules.dep and modules.builtin.
         loaded: its /proc/modules.
     """
-    evidence = _parse_config(config), _listed_modules(listed), _column(loaded, 0)
-    return KernelFacts(
-        release, *_classify(_PROXY_MODULES, *evidence), br_netfilter_loaded=False, swap_bytes=0
+    present, absent = _classify(
+        _PROXY_MODULES,
+        config=_parse_config(config),
+        listed=_listed_modules(listed),
+        loaded=_column(loaded, 0),
     )
+    return KernelFacts(release, present, absent, br_netfilter_loaded=False, swap_bytes=0)
 
 
 def _classify(

@@ -29,6 +29,9 @@ _PROCESS = Path("/labtool/process.json")
 # `watch` receives requests for the host on this socket.
 _REQUESTS = Path("/labtool/tmp/requests")
 _HOST_SECONDS = 60
+# The host never writes to the stdin of `watch`, so it becomes readable only when it is closed.
+_STDIN, _STDOUT = 0, 1
+# Replaces ssh with a relay to the host's ssh, which has the user's keys and agents.
 _SSH = f'#!/bin/sh\nexec {sys.executable} -P -m {__package__}.host_ssh "$@"\n'
 # In /proc/net/tcp: 127.0.0.1 on a little-endian CPU, and TCP_LISTEN.
 _LOOPBACK, _LISTEN = "0100007F", "0A"
@@ -75,6 +78,7 @@ def _run(user: str, markers: list[str], argv: list[str]) -> None:
     uid, gid = owner.st_uid, owner.st_gid
     for marker in map(Path, markers):
         marker.unlink()
+    # The image does not know the user, and programs look up the name and home directory by UID.
     passwd = Path("/etc/passwd")
     entry = f"{user}:x:{uid}:{gid}::{Path.home()}:/bin/sh\n"
     passwd.write_text(entry + passwd.read_text(encoding="utf-8"), encoding="utf-8")
@@ -88,6 +92,7 @@ def _run(user: str, markers: list[str], argv: list[str]) -> None:
 
 
 def _become(uid: int, gid: int) -> None:
+    """Give up root, but keep access to the Docker socket through its group."""
     os.setgroups([Path(SOCKET).stat().st_gid])
     os.setgid(gid)
     os.setuid(uid)
@@ -110,24 +115,48 @@ def listening_ports(pid: int) -> list[int]:
 
 
 def _watch(*, ports: bool) -> None:
-    pid, requests = 0, socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
-    stdin, stdout = 0, 1
+    """Report to the host until it is gone, then interrupt the command."""
+    requests = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
+    command = _wait_for_command()
+    if command is None:
+        return
+    pid, uid, gid = command
+    with suppress(OSError, ValueError):  # the command must be interrupted even if this fails
+        # As its user, this process may list the command's sockets, and the command may write to
+        # the request socket.
+        _become(uid, gid)
+        requests.bind(str(_REQUESTS))
+        if ports:
+            _print_ports(pid)
+    _report_until_stdin_closes(pid, requests, ports=ports)
+    os.kill(pid, signal.SIGINT)
+
+
+def _wait_for_command() -> tuple[int, int, int] | None:
+    """Return the command's PID, UID and GID once it has started, or None if stdin closes first."""
     while True:
-        seconds = 0.5 if pid else 0.05  # poll faster until the command has started
-        ready, _, _ = select.select([stdin, requests.fileno()], [], [], seconds)
-        if stdin in ready:  # it was closed
-            break
-        with suppress(OSError, ValueError):  # the command has not started yet
-            if not pid:
-                pid, uid, gid = json.loads(_PROCESS.read_bytes())
-                _become(uid, gid)
-                requests.bind(str(_REQUESTS))
-            if ports:
-                os.write(stdout, "".join(f"{port}\n" for port in listening_ports(pid)).encode())
-        if ready:  # after the ports, so that a URL is forwarded before it is opened
-            os.write(stdout, requests.recv(4096))
-    if pid:
-        os.kill(pid, signal.SIGINT)
+        stdin_closed, _, _ = select.select([_STDIN], [], [], 0.05)
+        if stdin_closed:
+            return None
+        with suppress(OSError, ValueError):  # `run` has not finished writing the file
+            pid, uid, gid = json.loads(_PROCESS.read_bytes())
+            return pid, uid, gid
+
+
+def _report_until_stdin_closes(pid: int, requests: socket.socket, *, ports: bool) -> None:
+    while True:
+        readable, _, _ = select.select([_STDIN, requests.fileno()], [], [], 0.5)
+        if _STDIN in readable:
+            return
+        if ports:  # first, so that the host forwards a URL's port before it opens the URL
+            _print_ports(pid)
+        if requests.fileno() in readable:
+            os.write(_STDOUT, requests.recv(4096))
+
+
+def _print_ports(pid: int) -> None:
+    with suppress(OSError, ValueError):  # the command may have just exited
+        os.write(_STDOUT, "".join(f"{port}\n" for port in listening_ports(pid)).encode())
 
 
 if __name__ == "__main__":

@@ -36,7 +36,7 @@ def main(arguments: list[str]) -> int:
     with ExitStack() as stack:
         host = Connection(agent.connect_to_host().detach())
         host.send_bytes(json.dumps([arguments, terminal, os.environ.get("TERM", "")]).encode())
-        lock = threading.RLock()
+        lock = threading.RLock()  # reentrant, because a signal handler sends the size
 
         def send(message: bytes) -> None:
             with lock:
@@ -54,9 +54,17 @@ def main(arguments: list[str]) -> int:
         if terminal:
             stack.enter_context(container_exec.raw_terminal(send_size))
         threading.Thread(target=upload, daemon=True).start()
-        while not (message := host.recv_bytes()).startswith(_EXIT):
-            container_exec.write_all(message[0], message[1:])
-        return message[1]
+        return _print_until_exit(host)
+
+
+def _print_until_exit(host: Connection) -> int:
+    """Write ssh's output to this process's streams, and return its exit code."""
+    while True:
+        message = host.recv_bytes()
+        if message.startswith(_EXIT):
+            return message[1]
+        descriptor, output = message[0], message[1:]
+        container_exec.write_all(descriptor, output)
 
 
 def serve(stream: socket.socket) -> None:
@@ -78,6 +86,7 @@ def serve(stream: socket.socket) -> None:
             return
         finally:
             os.close(reader)
+        # The thread closes its connection when it ends, so it gets a duplicate.
         inputs = (Connection(os.dup(client.fileno())), ssh, writer)
         threading.Thread(target=_receive_input, args=inputs, daemon=True).start()
         with ssh:
@@ -108,6 +117,7 @@ def _command(arguments: list[str]) -> list[str]:
 
 
 def _receive_input(client: Connection, ssh: subprocess.Popen[bytes], writer: int) -> None:
+    """Pass input and terminal sizes to ssh. Stop it when the container disconnects (EOFError)."""
     with client, suppress(OSError, EOFError), os.fdopen(writer, "wb", 0) as stdin:
         while message := client.recv_bytes():
             with suppress(OSError):  # ssh may stop reading before it exits

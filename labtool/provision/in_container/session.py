@@ -10,7 +10,7 @@ import json
 import os
 import signal
 import threading
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from contextlib import ExitStack, closing, suppress
 from pathlib import Path
 from typing import Any
@@ -22,6 +22,8 @@ from labtool.provision.host import container_exec, endpoint, location
 from labtool.provision.in_container import agent, image, shares, tunnels
 
 LABEL = "labtool.controller"
+# What the daemons report if their VM lacks the source of a mount.
+_MOUNT_ERRORS = ("source path", "mounts denied", "statfs")
 _PATH = "/labtool/venv/bin:/usr/local/go/bin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
 
@@ -47,6 +49,7 @@ def run(
     tag = image.ensure(console)
     directories = shares.directories(files)
     try:
+        # Markers are temporary files, which show the container that it sees the same directories.
         with shares.markers(directories) as markers:
             config = _config([*program, *argv], directories, markers) | {"Image": tag}
             if module:
@@ -60,7 +63,7 @@ def run(
                     endpoint.request(f"/containers/{container}?force=1", method="DELETE")
                 raise
     except OSError as error:
-        if any(text in str(error).lower() for text in ("source path", "mounts denied", "statfs")):
+        if any(text in str(error).lower() for text in _MOUNT_ERRORS):
             raise agent.not_shared(str(error)) from error
         raise ProviderError(
             "failed to run the controller container",
@@ -79,11 +82,9 @@ def _attach_and_wait(
     stdin = config["OpenStdin"]
     attached = container_exec.Attached(container, terminal=config["Tty"])
     with closing(attached), ExitStack() as stack:
-        for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
-            if signal.getsignal(number) is not signal.SIG_IGN:
-                with suppress(ValueError):  # only the main thread can handle signals
-                    stack.callback(signal.signal, number, signal.signal(number, interrupt))
-        # Short commands finish before they need a watcher.
+        _handle_signals(interrupt, stack)
+        # The watcher forwards ports and ssh, and ends the command if this process is killed. It
+        # starts after a delay, because short commands finish before they need it.
         watcher = threading.Timer(
             0.5, tunnels.watch_command, (container, console), {"forward": forward}
         )
@@ -91,10 +92,20 @@ def _attach_and_wait(
         watcher.start()
         try:
             container_exec.connect_streams(attached, stdin=stdin)
-        except BrokenPipeError:
+        except BrokenPipeError:  # the reader, such as `head`, has seen enough
             interrupt()
             return 0
         return attached.exit_code()
+
+
+def _handle_signals(handler: Callable[..., None], stack: ExitStack) -> None:
+    """Handle termination signals until the stack closes, except those ignored as with nohup."""
+    for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+        if signal.getsignal(number) is signal.SIG_IGN:
+            continue
+        with suppress(ValueError):  # only the main thread can handle signals
+            previous = signal.signal(number, handler)
+            stack.callback(signal.signal, number, previous)
 
 
 def _has_terminal() -> bool:

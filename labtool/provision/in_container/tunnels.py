@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import socket
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from contextlib import closing, suppress
 
 from labtool.console import Console
@@ -25,24 +25,32 @@ def watch_command(container: str, console: Console, *, forward: bool) -> None:
     requests, and interrupts the command if this process is killed.
     """
     seen: set[int] = set()
-    unfinished = b""
     argv = [image.PYTHON, "-P", "-m", agent.__name__, "watch", *(["ports"] if forward else [])]
     with suppress(OSError), closing(Exec(container, argv, stdin=True)) as watch:
-        for stream, chunk in watch.frames():
-            if stream != STDOUT:
-                continue
+        # Any other line is ignored, because the daemon also reports a failed exec on stdout.
+        for line in _stdout_lines(watch):
+            if line.isdigit() and int(line) not in seen:
+                seen.add(int(line))
+                _listen(container, int(line), console)
+            elif line.startswith("http://"):
+                _start(browser.open_url, line)
+            elif line.startswith("/"):
+                _connect_ssh(container, socket_path=line)
+
+
+def _stdout_lines(execution: Exec) -> Iterator[str]:
+    unfinished = b""
+    for stream, chunk in execution.frames():
+        if stream == STDOUT:
             *lines, unfinished = (unfinished + chunk).split(b"\n")
-            # The daemon also reports a failed exec on stdout.
-            for line in map(bytes.decode, lines):
-                if line.isdigit() and int(line) not in seen:
-                    seen.add(int(line))
-                    _listen(container, int(line), console)
-                elif line.startswith("http://"):
-                    _start(browser.open_url, line)
-                elif line.startswith("/"):
-                    ours, theirs = socket.socketpair()
-                    _start(host_ssh.serve, ours)
-                    _start(_relay, container, f"UNIX-CONNECT:{line}", theirs)
+            yield from map(bytes.decode, lines)
+
+
+def _connect_ssh(container: str, socket_path: str) -> None:
+    """Run this host's ssh for the process that waits on a Unix socket in the container."""
+    ssh_end, relay_end = socket.socketpair()
+    _start(host_ssh.serve, ssh_end)
+    _start(_relay, container, f"UNIX-CONNECT:{socket_path}", relay_end)
 
 
 def _start(function: Callable[..., None], *args: object) -> None:

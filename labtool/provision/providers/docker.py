@@ -66,7 +66,7 @@ class DockerProvider:
     ensure_verb = "started"
 
     def __init__(self) -> None:
-        self._image = self._vm_image = ""
+        self._image = self._vm_image = ""  # `prepare` chooses them for `ensure`
         try:
             client = engine.client()
             client.ping()
@@ -137,7 +137,10 @@ class DockerProvider:
         )
         without_volumes = tuple(n for n in missing if n not in volumes.values())
         return Removed(
-            missing, not self._api.networks(filters=lab_filter), without_etcd_data, without_volumes
+            nodes=missing,
+            network=not self._api.networks(filters=lab_filter),
+            etcd_data=without_etcd_data,
+            without_volumes=without_volumes,
         )
 
     # -- operations -------------------------------------------------------------------
@@ -255,20 +258,21 @@ class DockerProvider:
         restarted = Restarted.now(
             n.name for n in nodes if n.role in CLUSTER and states[n.name] != "running"
         )
-        in_parallel(
-            lambda n: (api.unpause if states[n.name] == "paused" else api.start)(n.machine),
-            nodes,
-        )
+
+        def start_or_resume(node: Node) -> None:
+            if states[node.name] == "paused":
+                api.unpause(node.machine)
+            else:
+                api.start(node.machine)
+
+        in_parallel(start_or_resume, nodes)
         return restarted
 
     def stop(self, topology: Topology, nodes: Sequence[Node]) -> None:
         """Shut nodes down gracefully, and kill them after 20 s (2 s for dedicated etcd nodes)."""
         states = self.states(topology)
         running = [n for n in nodes if states[n.name] in {"running", "paused", "restarting"}]
-        timeouts = {n.machine: _STOP_SECONDS for n in running}
-        timeouts |= {n.machine: _ETCD_STOP_SECONDS for n in running if n.role is Role.ETCD}
-        # A guest that is killed loses what it has not written to its disk.
-        timeouts |= {n.machine: _STOP_SECONDS * topology.patience for n in topology.vm_nodes}
+        timeouts = {node.machine: _stop_seconds(topology, node) for node in running}
         if engine.is_podman():  # Podman cannot stop a paused container
             self.start_containers(topology, [n for n in running if states[n.name] == "paused"])
         in_parallel(lambda n: self._api.stop(n.machine, timeout=timeouts[n.machine]), running)
@@ -404,6 +408,14 @@ class DockerProvider:
         in_parallel(
             partial(docker_containers.remove_volume, self._api), [v["Name"] for v in volumes]
         )
+
+
+def _stop_seconds(topology: Topology, node: Node) -> int:
+    """Return how long a node may take to shut down. `patience` is the lab's timeout multiplier."""
+    if any(vm.machine == node.machine for vm in topology.vm_nodes):
+        # A guest that is killed loses what it has not written to its disk.
+        return _STOP_SECONDS * topology.patience
+    return _ETCD_STOP_SECONDS if node.role is Role.ETCD else _STOP_SECONDS
 
 
 def in_parallel(action: Callable[[_T], _R], items: Iterable[_T]) -> list[_R]:

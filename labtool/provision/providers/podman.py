@@ -41,7 +41,7 @@ def translate(image: str, arguments: Mapping[str, Any]) -> dict[str, Any]:
     options = dict(arguments)
     options |= options.pop("host_config")
     options |= dict(option.split("=", 1) for option in options.pop("SecurityOpt"))
-    signal_name, _, offset = options.pop("stop_signal").partition("+")
+    signal_name, _, offset = options.pop("stop_signal").partition("+")  # such as SIGRTMIN+3
     spec = {
         **{key: options.pop(key) for key in ("name", "hostname", "labels", "entrypoint")},
         **_network(options),
@@ -114,15 +114,22 @@ def _network(options: dict[str, Any]) -> dict[str, Any]:
 
 def _storage(options: dict[str, Any]) -> dict[str, Any]:
     mounts, tmpfs = options.pop("Mounts"), options.pop("Tmpfs")
-    rows = [("tmpfs", "tmpfs", path, flags.split(",")) for path, flags in tmpfs.items()]
-    rows += [
-        ("bind", mount["Source"], mount["Target"], ["rbind", "ro" if mount["ReadOnly"] else "rw"])
+    in_memory = [
+        {"type": "tmpfs", "source": "tmpfs", "destination": path, "options": flags.split(",")}
+        for path, flags in tmpfs.items()
+    ]
+    host_paths = [
+        {
+            "type": "bind",
+            "source": mount["Source"],
+            "destination": mount["Target"],
+            "options": ["rbind", "ro" if mount["ReadOnly"] else "rw"],
+        }
         for mount in mounts
         if mount["Type"] == "bind"
     ]
-    fields = ("type", "source", "destination", "options")
     return {
-        "mounts": [dict(zip(fields, row, strict=True)) for row in rows],
+        "mounts": [*in_memory, *host_paths],
         "volumes": [
             {"Name": mount["Source"], "Dest": mount["Target"], "Options": ["suid", "exec", "dev"]}
             for mount in mounts

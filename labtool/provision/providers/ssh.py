@@ -123,6 +123,7 @@ class SshProvider:
         for warning in lab_hosts.warnings:
             console.warn(warning)
         state_dir = paths.private_dir(paths.lab_dir(spec.lab_name))
+        # Compare the names now, and the addresses once the hosts have been probed.
         require_same_hosts(existing, {host.machine: () for host in inventory_hosts})
         # An existing lab keeps its ssh_config until the new settings have reached its hosts.
         trial = state_dir / "ssh_config.new"
@@ -172,7 +173,8 @@ class SshProvider:
             archive = self._bundles.get(node.name)
             claim = connection.run(["sh", "-c", _CLAIM, "sh", topology.name])
             claim.require(f"{node.machine}: failed to create {RECORDS}", kind=ProviderError)
-            if archive is None or claim.output.strip() == archive.digest:
+            installed_digest = claim.output.strip()
+            if archive is None or installed_digest == archive.digest:
                 return ""
             size_mib = archive.path.stat().st_size >> 20
 

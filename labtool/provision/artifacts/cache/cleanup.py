@@ -32,32 +32,45 @@ def removable(
         everything: also return artifacts that are needed but can be rebuilt.
         kept: image tags and cache directory names that are still in use.
     """
-    parts_dir, leftovers = store.parts_dir(), store.abandoned()
-    cached = (
-        {path for path in parts_dir.iterdir() if path.is_dir()} if parts_dir.is_dir() else set()
-    )
+    leftovers = store.abandoned()
+    cached = _cached_directories()
     images = imported_images.list_all()
-    # Imported images cannot be rebuilt, so only `labtool artifacts remove` deletes them.
+    # An image without build inputs was imported, so only `labtool artifacts remove` deletes it.
     cached -= {image.path for image in images if not image.inputs}
-    if rootfs_entry() != current_rootfs():  # an earlier release's cannot be rebuilt either
+    if rootfs_entry() != current_rootfs():  # an earlier release's cannot be rebuilt
         cached.discard(rootfs_entry().path)
     in_use = {path for path in cached if path.name in kept}
     rebuildable = _known_directories() | {image.path for image in images if image.inputs}
-    tags, known_tags = set(engines.node_tags()), _known_tags()
-    # By default, keep whatever is in use or can be built by this version. With `everything`, keep
-    # only what is in use and cannot be rebuilt.
-    if not everything:
-        unused = cached - in_use - rebuildable
-        vm_prefixes = tuple(map(vm_image.tag_prefix, known_tags))
-        known_tags |= {tag for tag in tags if tag.startswith(vm_prefixes)}
-        return sorted([*unused, *leftovers]), sorted(tags - {*kept} - known_tags)
-    from labtool.provision.artifacts.releases import obtain  # noqa: PLC0415 - slow import
+    tags = _removable_tags(set(kept), everything=everything)
+    if everything:
+        from labtool.provision.artifacts.releases import obtain  # noqa: PLC0415 - slow import
 
-    leftovers += [obtain.downloads_dir()] if obtain.downloads_dir().exists() else []
-    # Rebuilt CNI images may contain newer packages, which changes the node image's tag.
-    known_tags -= _known_tags(cni for cni in NETWORKS if _has_built_images(cni))
-    protected_dirs, protected_tags = in_use - rebuildable, {*kept} - known_tags
-    return sorted([*(cached - protected_dirs), *leftovers]), sorted(tags - protected_tags)
+        protected = in_use - rebuildable
+        if obtain.downloads_dir().exists():
+            leftovers.append(obtain.downloads_dir())
+    else:
+        protected = in_use | rebuildable
+    return sorted([*(cached - protected), *leftovers]), sorted(tags)
+
+
+def _cached_directories() -> set[Path]:
+    parts_dir = store.parts_dir()
+    if not parts_dir.is_dir():
+        return set()
+    return {path for path in parts_dir.iterdir() if path.is_dir()}
+
+
+def _removable_tags(in_use: set[str], *, everything: bool) -> set[str]:
+    tags, known = set(engines.node_tags()), _known_tags()
+    if everything:
+        # Rebuilt CNI images may contain newer packages, which changes the node image's tag.
+        rebuildable = known - _known_tags(cni for cni in NETWORKS if _has_built_images(cni))
+        protected = in_use - rebuildable
+    else:
+        vm_prefixes = tuple(map(vm_image.tag_prefix, known))
+        known_vm_tags = {tag for tag in tags if tag.startswith(vm_prefixes)}
+        protected = in_use | known | known_vm_tags
+    return tags - protected
 
 
 def _known_directories() -> set[Path]:

@@ -87,9 +87,13 @@ def ensure(versions: Versions, cni: str, console: Console) -> None:
             _write_archive(recipe, entry, archive)
             step.update(f"{archive.stat().st_size / 1e6:.0f} MB")
         imported_images.store_images(
-            archive, archive, archives.list_images(archive), console, inputs
+            archive,
+            display_name=archive,
+            images=archives.list_images(archive),
+            console=console,
+            built_from=inputs,
         )
-        store.discard(entry.path)
+        store.discard(entry.path)  # the images now contain what they need from the packages
 
 
 def _digest(recipe: Recipe) -> str:
@@ -127,20 +131,26 @@ def _install(packages: list[str], entry: Entry, cni: str, console: Console) -> N
 
 def _write_archive(recipe: Recipe, rootfs: Entry, archive: Path) -> None:
     """Write the images to one OCI archive."""
-    part_dirs = [builder.entry(part).path for part in recipe.parts]
-    sources = {
-        f"{directory}/{name}": text
-        for packed, directory in recipe.sources.items()
-        for part_dir in part_dirs
-        if (part_dir / packed).exists()
-        for name, text in _read_sources(part_dir / packed).items()
-    }
+    sources = _runtime_sources(recipe)
     with missing_parts.image_archive(archive, rootfs, recipe.parts) as layout:
         first, *others = recipe.images
         # The first image compiles the sources at run time.
         layout.add(replace(first, layers=(*first.layers, Layer("sources", texts=sources))))
         for image in others:
             layout.add(image)
+
+
+def _runtime_sources(recipe: Recipe) -> dict[str, str]:
+    """Return the source files in the parts' archives, such as bpf.tar, by path in the image."""
+    part_dirs = [builder.entry(part).path for part in recipe.parts]
+    sources = {}
+    for archive_name, image_dir in recipe.sources.items():
+        for part_dir in part_dirs:
+            archive = part_dir / archive_name
+            if archive.exists():
+                for name, text in _read_sources(archive).items():
+                    sources[f"{image_dir}/{name}"] = text
+    return sources
 
 
 def _read_sources(archive: Path) -> dict[str, str]:

@@ -58,26 +58,32 @@ def _layer_by_path(layers: Sequence[Path]) -> dict[str, int]:
         whiteouts = {
             path for path in is_dir if PurePosixPath(path).name.startswith(_WHITEOUT_PREFIX)
         }
-        directories = {str(parent) for path in owners for parent in PurePosixPath(path).parents}
-        # A directory disappears if it has a whiteout, or if this layer replaces it with a file.
-        deleted = {
-            _whiteout_target(path) for path in whiteouts if not path.endswith(_OPAQUE_WHITEOUT)
-        }
-        deleted |= {
-            path for path, path_is_dir in is_dir.items() if not path_is_dir and path in directories
-        }
-        hidden_prefixes = (
-            *(f"{path}/" for path in deleted),
-            # The prefix that an opaque whiteout hides is empty at the root.
-            *(p.removesuffix(_OPAQUE_WHITEOUT) for p in whiteouts if _OPAQUE_WHITEOUT in p),
-        )
-        owners = {
-            p: n
-            for p, n in owners.items()
-            if p not in deleted and not p.startswith(hidden_prefixes)
-        }
+        files = {path for path in is_dir if not is_dir[path]}
+        owners = _without_hidden(owners, whiteouts, files)
         owners |= dict.fromkeys(is_dir.keys() - whiteouts, number)
     return owners
+
+
+def _without_hidden(lower: dict[str, int], whiteouts: set[str], files: set[str]) -> dict[str, int]:
+    """Return the entries of the lower layers that remain below a layer's whiteouts and files.
+
+    `usr/.wh.share` deletes `usr/share` with its content, and so does a file named `usr/share`.
+    The opaque whiteout `usr/.wh..wh..opq` empties `usr`, but keeps the directory.
+    """
+    directories = {str(parent) for path in lower for parent in PurePosixPath(path).parents}
+    deleted = files & directories
+    emptied = []
+    for whiteout in whiteouts:
+        if _OPAQUE_WHITEOUT in whiteout:
+            emptied.append(whiteout.removesuffix(_OPAQUE_WHITEOUT))  # `usr/`, or "" at the root
+        if not whiteout.endswith(_OPAQUE_WHITEOUT):
+            deleted.add(_whiteout_target(whiteout))
+    hidden_prefixes = (*emptied, *(f"{path}/" for path in deleted))
+    return {
+        path: layer
+        for path, layer in lower.items()
+        if path not in deleted and not path.startswith(hidden_prefixes)
+    }
 
 
 def _whiteout_target(whiteout: str) -> str:

@@ -91,9 +91,13 @@ def list_all() -> tuple[ImportedImage, ...]:
 def _read(directory: Path) -> ImportedImage:
     manifest = json.loads((directory / MANIFEST).read_text(encoding="utf-8"))
     return ImportedImage(
-        tuple(manifest["names"]), manifest["digest"], manifest["file"], manifest["runtime"],
-        directory, manifest.get("built_from", ""),
-    )  # fmt: skip
+        names=tuple(manifest["names"]),
+        digest=manifest["digest"],
+        file=manifest["file"],
+        runtime=manifest["runtime"],
+        path=directory,
+        inputs=manifest.get("built_from", ""),
+    )
 
 
 def for_lab(cni: str) -> tuple[ImportedImage, ...]:

@@ -81,7 +81,8 @@ def ensure(  # noqa: PLR0913 - the inputs of an archive
     if role is Role.LOAD_BALANCER:
         return None
     values = {"recipe": _RECIPE, "role": role.value, "node": node_digest(versions, cni)}
-    runtime = runtime if role in CLUSTER else CONTAINERD
+    if role not in CLUSTER:
+        runtime = CONTAINERD  # an etcd node runs no pods, so one archive suits every runtime
     if runtime is CRI_O:
         values["cri-o"] = cri_o_part(versions).version
     partial = {"omitted": " ".join(sorted(omitted))} if omitted else {}
@@ -103,12 +104,9 @@ def ensure(  # noqa: PLR0913 - the inputs of an archive
                 seed = empty_snapshot.make(binary_path(versions, "etcd", "etcd"))
                 add_bytes(tar, empty_snapshot.PATH, seed)
             if role in CLUSTER:
-                rendered = templates(versions)
-                files = {path: rendered[path] for path in config_files(role, runtime)}
-                files |= imported_images.cni_tools(cni)
-                for path, (data, mode) in files.items():
-                    add_bytes(tar, path, data, mode)
-                needed = [i for i in images_for(images(versions), role) if {*i.names} - {*omitted}]
+                _add_config_and_cni_tools(tar, versions, role, runtime, cni)
+                role_images = images_for(images(versions), role)
+                needed = [image for image in role_images if not set(image.names).issubset(omitted)]
                 _add_images(tar, versions, needed, step, cni)
         return {"role": role.value, "template": TEMPLATE}
 
@@ -152,6 +150,16 @@ def images_for(all_images: Iterable[Image], role: Role) -> list[Image]:
     if role is Role.MASTER:
         return list(all_images)
     return [i for i in all_images if not any(f"/{name}" in i.names[0] for name in _CONTROL_PLANE)]
+
+
+def _add_config_and_cni_tools(
+    tar: tarfile.TarFile, versions: Versions, role: Role, runtime: Runtime, cni: str
+) -> None:
+    rendered = templates(versions)
+    files = {path: rendered[path] for path in config_files(role, runtime)}
+    files |= imported_images.cni_tools(cni)
+    for path, (data, mode) in files.items():
+        add_bytes(tar, path, data, mode)
 
 
 def _add_images(

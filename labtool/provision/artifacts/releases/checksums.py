@@ -96,7 +96,8 @@ def _with_published_digests(files: tuple[Source, ...], settings: Downloads) -> t
         # Query upstream first, so that a mirror vouches for its own files only as a last resort.
         candidates = urls(source, settings)
         if not settings.mirrors_only:
-            candidates.insert(0, candidates.pop())
+            *mirrors, upstream = candidates
+            candidates = [upstream, *mirrors]
         return replace(source, sha256=read(client, source, candidates))
 
     with http_client.client(settings.ca) as client:
@@ -117,6 +118,7 @@ def read(client: httpx2.Client, source: Source, candidates: list[str]) -> str:
     Raises:
         ArtifactError: every URL failed.
     """
+    name = source.address.rpartition("/")[2]
     reasons, pending = {}, list(candidates)
     for delay in (0.0, *fetch.RETRY_DELAYS[:2]):
         time.sleep(delay if pending else 0)
@@ -126,9 +128,10 @@ def read(client: httpx2.Client, source: Source, candidates: list[str]) -> str:
             except httpx2.HTTPError as error:
                 reasons[url] = http_client.explain(error)
                 continue
-            name = source.address.rpartition("/")[2]
-            is_manifest = source.is_image and b'"schemaVersion"' in content
-            digest = hashlib.sha256(content).hexdigest() if is_manifest else parse(content, name)
+            if source.is_image and b'"schemaVersion"' in content:
+                digest = hashlib.sha256(content).hexdigest()  # an image's digest is its manifest's
+            else:
+                digest = parse(content, name)
             if httpx2.codes.is_success(status) and digest:
                 return digest
             detail = f" without a checksum for {name}" if httpx2.codes.is_success(status) else ""

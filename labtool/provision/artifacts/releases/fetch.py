@@ -9,6 +9,7 @@ import time
 from collections.abc import Callable, Mapping, Sequence
 from http import HTTPStatus
 from pathlib import Path
+from typing import NamedTuple
 
 import httpx2
 
@@ -27,6 +28,11 @@ _FILE_LOCKS: dict[str, threading.Lock] = collections.defaultdict(threading.Lock)
 
 class DownloadError(Exception):
     """A URL cannot provide the file, so the next one should be tried."""
+
+
+class _TemporaryFailure(NamedTuple):
+    reason: str
+    retry_after: float | None = None  # the seconds that the server asked to wait
 
 
 class Fetcher:
@@ -107,27 +113,43 @@ class Fetcher:
         while True:
             self._raise_if_canceled()
             before = _size(partial)
-            pause = None
-            request_headers = {**headers, **({"Range": f"bytes={before}-"} if before else {})}
-            try:
-                with self._client.stream("GET", url, headers=request_headers) as response:
-                    status = response.status_code
-                    if before and status == HTTPStatus.REQUESTED_RANGE_NOT_SATISFIABLE:
-                        return  # already complete; if not, the digest check will fail
-                    if not (reason := rejection(response)):
-                        self._save(response, partial, before)
-                        return
-                    if not is_temporary(status):
-                        raise DownloadError(reason)
-                    pause = retry_after(response.headers.get("Retry-After", ""))
-            except httpx2.HTTPError as error:
-                reason = explain(error)
+            failure = self._attempt(url, partial, headers, offset=before)
+            if failure is None:
+                return
             stalled_attempts = 0 if _size(partial) > before else stalled_attempts + 1
-            if stalled_attempts > len(RETRY_DELAYS) or (pause or 0) > MAX_RETRY_AFTER:
-                raise DownloadError(reason)
-            self._canceled.wait(
-                RETRY_DELAYS[max(stalled_attempts - 1, 0)] if pause is None else pause
-            )
+            if stalled_attempts > len(RETRY_DELAYS) or (failure.retry_after or 0) > MAX_RETRY_AFTER:
+                raise DownloadError(failure.reason)
+            delay = failure.retry_after
+            if delay is None:
+                delay = RETRY_DELAYS[max(stalled_attempts - 1, 0)]
+            self._canceled.wait(delay)
+
+    def _attempt(
+        self, url: str, partial: Path, headers: Mapping[str, str], offset: int
+    ) -> _TemporaryFailure | None:
+        """Request the file once, from byte `offset`. Return None if it is now complete.
+
+        Raises:
+            DownloadError: another attempt would not help.
+        """
+        request_headers = dict(headers)
+        if offset:
+            request_headers["Range"] = f"bytes={offset}-"
+        try:
+            with self._client.stream("GET", url, headers=request_headers) as response:
+                status = response.status_code
+                if offset and status == HTTPStatus.REQUESTED_RANGE_NOT_SATISFIABLE:
+                    return None  # already complete; if not, the digest check will fail
+                reason = rejection(response)
+                if not reason:
+                    self._save(response, partial, offset)
+                    return None
+                if not is_temporary(status):
+                    raise DownloadError(reason)
+                seconds = retry_after(response.headers.get("Retry-After", ""))
+                return _TemporaryFailure(reason, retry_after=seconds)
+        except httpx2.HTTPError as error:
+            return _TemporaryFailure(explain(error))
 
     def _raise_if_canceled(self) -> None:
         if self._canceled.is_set():
@@ -135,7 +157,7 @@ class Fetcher:
 
     def _save(self, response: httpx2.Response, partial: Path, offset: int) -> None:
         if not response.headers.get("Content-Range", "").startswith(f"bytes {offset}-"):
-            offset = 0
+            offset = 0  # the server sends the whole file
         size = offset + int(response.headers.get("Content-Length", 0))
         self.meter.begin(partial.name, offset, size)
         with partial.open("ab" if offset else "wb") as file:
@@ -220,11 +242,9 @@ class Meter:
     def text(self) -> str:
         """Return a progress line, such as `312 of 760 MB, 11.2 MB/s, about 0:40 min left`."""
         with self._lock:
-            now, downloaded, size = (
-                time.monotonic(),
-                sum(self._downloaded.values()),
-                sum(self._size.values()),
-            )
+            now = time.monotonic()
+            downloaded = sum(self._downloaded.values())
+            size = sum(self._size.values())
             self._samples.append((now, self._received))
             while len(self._samples) > 2 and now - self._samples[0][0] > _SPEED_WINDOW:  # noqa: PLR2004
                 self._samples.popleft()

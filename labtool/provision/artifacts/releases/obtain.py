@@ -177,9 +177,9 @@ def download_parts(
         else:
             build_instead(part, source, error)
 
-    _download_all(wanted, entries, step, meter, find_alternative)
+    _download_all(wanted, entries, step, meter, on_failure=find_alternative)
     if alternatives:
-        _download_all(alternatives, entries, step, meter, build_instead)
+        _download_all(alternatives, entries, step, meter, on_failure=build_instead)
     step.update(meter.total())
     return failed
 
@@ -199,14 +199,7 @@ def _download_all(
         tempfile.TemporaryDirectory(prefix=".programs-", dir=directory) as scratch,
     ):
         fetcher = Fetcher(client, directory, meter)
-        pending = {}
-        for part, part_sources in wanted.items():
-            target = Path(scratch, part.name)
-            target.mkdir()
-            for source in part_sources:
-                # This is a daemon thread, so that Ctrl-C does not wait for a stalled server.
-                future = parallel.start(_download_and_extract, fetcher, source, target)
-                pending[future] = part, source
+        pending = _start_downloads(fetcher, wanted, Path(scratch))
         try:
             while pending:
                 step.update(meter.text())
@@ -227,6 +220,21 @@ def _download_all(
             # Cancel the remaining downloads before their client and directory are closed.
             fetcher.stop()
             futures.wait(pending, STOP_SECONDS)
+
+
+def _start_downloads(
+    fetcher: Fetcher, wanted: Mapping[ArtifactPart, tuple[Source, ...]], scratch: Path
+) -> dict[futures.Future[None], tuple[ArtifactPart, Source]]:
+    """Start one thread for each source, which extracts its binaries to `scratch/<part>`."""
+    started = {}
+    for part, part_sources in wanted.items():
+        target = scratch / part.name
+        target.mkdir()
+        for source in part_sources:
+            # This is a daemon thread, so that Ctrl-C does not wait for a stalled server.
+            future = parallel.start(_download_and_extract, fetcher, source, target)
+            started[future] = part, source
+    return started
 
 
 def download(address: str, sha256: str, target: Path) -> None:

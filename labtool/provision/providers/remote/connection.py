@@ -193,6 +193,7 @@ class SshConnection:
     def _resume_offset(self, file: Path, partial: str) -> int:
         """Return how many bytes are already uploaded. Truncate a partial file that differs."""
         script = f"mkdir -p $(dirname {partial}); wc -c < {partial}; sha256sum < {partial}"
+        # The output is the size and then the digest, or nothing if there is no partial file.
         fields = self.run(["sh", "-c", f"{script} 2>/dev/null || true"]).output.split()
         size = int(fields[0]) if fields and fields[0].isdigit() else 0
         if size and size <= file.stat().st_size and fields[1] == _sha256(file, size):

@@ -184,22 +184,33 @@ def _with_ambiguous_groups(members: Members, groups: Mapping[str, Sequence[str]]
     looks_like_cluster = workers or node_groups or re.search(_DISTRIBUTIONS, " ".join(groups))
     if not masters and looks_like_cluster:
         masters = _likely_control_plane(groups, [workers, *node_groups.values()])
-    has_other_role = {*masters, *members[Role.ETCD], *members[Role.LOAD_BALANCER]}
-    has_workers = bool(workers)
+    has_workers = bool(workers)  # before any group of `node_groups` adds some
     for name, hosts in node_groups.items():
         # In Kubespray, a control-plane host is in kube_node if it runs workloads.
         if _normalize(name) == "kubenode" or set(masters).isdisjoint(hosts):
             workers = _union([workers, hosts])
         elif not has_workers:
-            # It collects other groups, so a host in a narrower one has some other purpose.
-            narrower = (
-                g for n, g in groups.items() if n not in node_groups and set(g) < set(hosts)
-            )
-            taken = has_other_role.union(*narrower)
-            if not set(masters).isdisjoint(members[Role.ETCD]):  # no host is dedicated to etcd
-                taken -= {*members[Role.ETCD]} - {*masters}
-            workers = _union([workers, [host for host in hosts if host not in taken]])
+            other_groups = [group for other, group in groups.items() if other not in node_groups]
+            spare = _without_other_purpose(hosts, {**members, Role.MASTER: masters}, other_groups)
+            workers = _union([workers, spare])
     return {**members, Role.MASTER: masters, Role.WORKER: workers}
+
+
+def _without_other_purpose(
+    hosts: Sequence[str], members: Members, other_groups: Iterable[Sequence[str]]
+) -> list[str]:
+    """Return the workers of a group that also lists control-plane hosts.
+
+    With `nodes: [a, b, c]`, `masters: [a]` and the narrower group `storage: [b]`, that is c.
+    """
+    masters, etcd = set(members[Role.MASTER]), set(members[Role.ETCD])
+    taken = masters | etcd | set(members[Role.LOAD_BALANCER])
+    for group in other_groups:
+        if set(group) < set(hosts):
+            taken.update(group)
+    if masters & etcd:  # no host is dedicated to etcd, so its other hosts can be workers
+        taken -= etcd - masters
+    return [host for host in hosts if host not in taken]
 
 
 def _groups_matching(groups: Mapping[str, Sequence[str]], words: str) -> dict[str, Sequence[str]]:

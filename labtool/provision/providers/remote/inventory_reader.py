@@ -176,6 +176,7 @@ def _ssh_options(ssh: Any) -> list[tuple[str, str]]:
 def _host(
     host: Any, host_vars: dict[str, Any], loader: DataLoader, known: Collection[str]
 ) -> dict[str, Any]:
+    """Return a host's rendered variables, and how Ansible's ssh plugin would connect to it."""
     templar = Templar(loader=loader, variables=host_vars)
     # `known` names the variables that labtool reads in addition to Ansible's own.
     keys = {key for key in host_vars if key.startswith("ansible_") or key in known}
@@ -184,6 +185,7 @@ def _host(
         try:
             rendered[key] = "" if _NOT_RENDERED.fullmatch(key) else templar.template(host_vars[key])
         except AnsibleError:
+            # Other variables, such as `ip`, may refer to facts. They keep their template text.
             if key.startswith(("ansible_", "node_address", "node_name")):
                 raise
     ssh = connection_loader.get("ssh", PlayContext(), "/dev/null")

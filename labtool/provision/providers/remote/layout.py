@@ -9,6 +9,7 @@ from __future__ import annotations
 import ipaddress
 from collections.abc import Mapping
 from dataclasses import dataclass, field
+from typing import NamedTuple
 
 from labtool.errors import UsageError
 from labtool.model.plan.component_types import Role
@@ -76,10 +77,7 @@ def of_cluster(groups: Groups, existing: Topology | None = None) -> HostRoles:
         raise MissingRoleError(groups, "control-plane")
     roles, unused, notices = _place_etcd(masters, etcd, workers)
     roles |= {host: Role.WORKER for host in workers if host not in roles}
-    etcd_role = Role.ETCD if Role.ETCD in roles.values() else Role.MASTER
-    member_count = list(roles.values()).count(etcd_role)
-    if member_count % 2 == 0:
-        notices.append(quorum_arithmetic(member_count))
+    notices += _even_etcd_notices(roles)
     balancers = members[Role.LOAD_BALANCER]
     if len(balancers) == 1 and balancers[0] not in roles:
         roles[balancers[0]] = Role.LOAD_BALANCER
@@ -88,9 +86,12 @@ def of_cluster(groups: Groups, existing: Topology | None = None) -> HostRoles:
         unused |= {host: reason for host in balancers if host not in roles}
         if shared := [host for host in balancers if host in roles]:
             notices.append(f"not using {', '.join(shared)} as a load balancer: {reason}")
-    schedulable = {h for h in workers if roles[h] is Role.MASTER and Role.WORKER in roles.values()}
-    unused = {host: unused.get(host, reason) for host, reason in groups.unused(roles).items()}
-    layout = HostRoles(roles, unused, tuple(notices), frozenset(schedulable))
+    schedulable: frozenset[str] = frozenset()
+    if Role.WORKER in roles.values():
+        schedulable = frozenset(host for host in workers if roles[host] is Role.MASTER)
+    # The specific reasons from above replace general ones, such as "not in any group".
+    reasons = {host: unused.get(host, general) for host, general in groups.unused(roles).items()}
+    layout = HostRoles(roles, unused=reasons, notices=tuple(notices), schedulable=schedulable)
     return _with_addresses(layout, groups, existing)
 
 
@@ -108,13 +109,26 @@ def of_etcd(groups: Groups, existing: Topology | None = None) -> HostRoles:
     return _with_addresses(HostRoles(roles, unused), groups, existing)
 
 
-def _place_etcd(
-    masters: list[str], etcd: list[str], workers: list[str]
-) -> tuple[dict[str, Role], dict[str, str], list[str]]:
-    """Return the control-plane and etcd hosts, the unused etcd hosts, and notices."""
+def _even_etcd_notices(roles: Mapping[str, Role]) -> list[str]:
+    """Point out an even number of etcd members, which tolerates no more failures than one fewer."""
+    etcd_role = Role.ETCD if Role.ETCD in roles.values() else Role.MASTER
+    member_count = list(roles.values()).count(etcd_role)
+    return [quorum_arithmetic(member_count)] if member_count % 2 == 0 else []
+
+
+class _Placement(NamedTuple):
+    """The control-plane and etcd hosts, with fields as in `HostRoles`."""
+
+    roles: dict[str, Role]
+    unused: dict[str, str]
+    notices: list[str]
+
+
+def _place_etcd(masters: list[str], etcd: list[str], workers: list[str]) -> _Placement:
+    """Put etcd on its listed hosts if none has another role, or else on the control plane."""
     roles = dict.fromkeys(masters, Role.MASTER)
     if {*masters, *workers}.isdisjoint(etcd):
-        return roles | dict.fromkeys(etcd, Role.ETCD), {}, []
+        return _Placement(roles | dict.fromkeys(etcd, Role.ETCD), unused={}, notices=[])
     reason = "etcd runs either on all control-plane nodes or on dedicated hosts"
     outside_control_plane, notices = [host for host in etcd if host not in masters], []
     # Kubespray often has two control-plane hosts and three members. Two would tolerate no failure.
@@ -129,7 +143,7 @@ def _place_etcd(
         notices.append(f"also running etcd on {', '.join(added)}: {reason}")
     if skipped := [host for host in outside_control_plane if host in workers]:
         notices.append(f"not running etcd on {', '.join(skipped)}: {reason}")
-    return roles, dict.fromkeys(outside_control_plane, reason), notices
+    return _Placement(roles, unused=dict.fromkeys(outside_control_plane, reason), notices=notices)
 
 
 def _existing_layout(

@@ -9,7 +9,6 @@ from __future__ import annotations
 import re
 import subprocess
 from collections.abc import Iterable, Sequence
-from contextlib import suppress
 from pathlib import Path
 
 from labtool.provision.providers.remote.ansible_inventory import Host
@@ -50,11 +49,12 @@ def host_options(host: Host, inventory: Path) -> tuple[tuple[str, str], ...]:
 def user_config_files(host: Host) -> tuple[Path, ...]:
     """Return the files that may define a host's jump hosts. `-F FILE` replaces the defaults."""
     arguments = iter(host.arguments)
-    files = [
-        argument[2:] or next(arguments, "none")
-        for argument in arguments
-        if argument.startswith("-F")
-    ]
+    files = []
+    for argument in arguments:
+        if argument == "-F":
+            files.append(next(arguments, "none"))
+        elif argument.startswith("-F"):
+            files.append(argument.removeprefix("-F"))
     if not files:
         return tuple(path.expanduser() for path in _DEFAULT_CONFIGS)
     # ssh uses only the last -F option.
@@ -119,10 +119,17 @@ def render(
     # The target of a link, such as one into the Nix store, may be hidden from the controller.
     lines += [f"  Include {_quoted(str(p))}" for p in user_configs if p.is_file() or p.is_symlink()]
     # The user may enable Apple's option only for a pattern that inventory names do not match.
-    with suppress(OSError, ValueError):
-        _effective_options(["-F", "none", "-oUseKeychain=yes", "localhost"])
+    if _supports_keychain():
         lines += ["  IgnoreUnknown UseKeychain", "  UseKeychain yes"]
     return "\n".join(lines) + "\n"
+
+
+def _supports_keychain() -> bool:
+    try:
+        _effective_options(["-F", "none", "-oUseKeychain=yes", "localhost"])
+    except (OSError, ValueError):
+        return False
+    return True
 
 
 def _quoted(value: str) -> str:
