@@ -72,7 +72,9 @@ def _run_children(
             while running or queued:
                 while queued and len(running) < workers:
                     student = queued.pop(0)
-                    running[student] = Job("", [*operation.arguments, student.lab], "")
+                    running[student] = Job(
+                        action="", arguments=[*operation.arguments, student.lab], stdin=""
+                    )
                 step.update(f"{done} of {len(students)} labs")
                 time.sleep(0.2)
                 for student in [student for student, job in running.items() if not job.running]:
@@ -85,6 +87,7 @@ def _run_children(
             step.update(f"{done} of {len(students)} labs")
             step.failed = bool(errors)
     finally:
+        # `close` waits, so cancel all jobs first to let them clean up in parallel.
         for job in running.values():
             job.cancel()
         for job in running.values():

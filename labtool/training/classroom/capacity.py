@@ -99,6 +99,7 @@ def restore_limits(labs: Sequence[Topology], console: Console) -> None:
     """
     together = replace(labs[0], nodes=tuple(node for lab in labs for node in lab.nodes))
     daemon = engine.require_supported()
+    # `together` has all of the class's nodes, so running labs must not be counted a second time.
     others = replace(daemon, stopped=(*daemon.stopped, *(lab.name for lab in labs)))
     limits = resource_checks.check_inotify(together, host_facts.gather(), others)
     inspection.enforce(root_step.collect(limits), console)

@@ -1,4 +1,8 @@
-"""Gives students back the time in which they could not work on their task or exam."""
+"""Gives students back the time in which they could not work on their task or exam.
+
+A clock is a stored start time, so moving that time forward gives time back. During an exam, the
+class's server keeps touching a heartbeat file, whose age shows the length of an outage.
+"""
 
 from __future__ import annotations
 

@@ -238,6 +238,7 @@ def _build(name: str, student: Student, console: Console) -> None:
     _require_free_name(name, student, provider)
     spec = blueprint.lab_spec(classroom.spec, student.lab)
     downloads.use(spec.downloads)
+    # On another host of a class (`share`), the course's images must come from that host's Docker.
     if classroom.share and classroom.course and not classroom.save:
         course = course_catalog.load(Path(classroom.course))
         images = lab_config.obtain_images(course, console, pull=not classroom.no_pull)
@@ -258,6 +259,7 @@ def _build(name: str, student: Student, console: Console) -> None:
         raise
     except KeyboardInterrupt as error:
         raise KeyboardInterrupt(f"resume with {resume}") from error
+    # Without a file of their own, the student's progress would be added to the trainer's.
     file = progress.own_file(student.lab)
     if not student.builds or not file.exists():
         paths.private_dir(file.parent)

@@ -38,6 +38,7 @@ def stop(name: str, student: Student, provider: Provider, console: Console) -> N
             if record.is_running(student.lab, provider):
                 with _warn_on_error(console):
                     Examiner(topology, provider, console).record_progress()
+            # Restore first, so that an archive that was never unpacked is not overwritten.
             _on_nodes(topology, provider, f"{_RESTORE_TMP}; {_SAVE_TMP}", console)
             lifecycle.stop(topology, provider, console)
         with suppress(LabtoolError):  # `class status` reports a damaged record

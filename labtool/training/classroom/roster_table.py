@@ -1,6 +1,14 @@
 """Finds the students' names in a list, or in a table from a spreadsheet or a learning platform.
 
 A table may have a title above its header, summary rows, notes and further tables below it.
+
+`read` looks for a header by its column titles, and takes the names from those columns. Without a
+header, each line is a name. This table gives only "Ada Lovelace":
+
+    Spring course
+    First name,Last name,Email
+    Ada,Lovelace,ada@example.com
+    Total,1
 """
 
 from __future__ import annotations

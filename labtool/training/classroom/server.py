@@ -67,8 +67,8 @@ class ClassServer(Router):
         self.stop = asyncio.Event()
         self._classroom: Classroom = record.read(name)
         self._revision: tuple[int, int] | None = None
-        self._students: dict[str, Student] = {}
-        self._seats: dict[str, _Seat] = {}
+        self._students: dict[str, Student] = {}  # by path prefix
+        self._seats: dict[str, _Seat] = {}  # by lab
         self._tunnels: dict[str, Tunnel] = {}
         self._trainer = trainer.Trainer(self._classroom, provider, language)
         self._nobody = self._application([], "")
@@ -89,16 +89,22 @@ class ClassServer(Router):
         )
 
     def _student_application(self, student: Student) -> Application:
-        reason = _STOPPED if student.ready and student.stopped else _NOT_READY
-        tunnel, prefix = self._tunnels.get(student.host), path_prefix(student.token)
-        if student.ready and not student.stopped:
-            if tunnel and tunnel.connected:
-                return self._remote_seat(student, tunnel).application
-            if student.host:
-                reason = proxy.UNREACHABLE
-            elif record.has_lab(self._classroom.name, student.lab):
-                with suppress(UsageError):  # the lab was just deleted
-                    return self._local_seat(student).application
+        if not student.ready:
+            return self._waiting_page(student, _NOT_READY)
+        if student.stopped:
+            return self._waiting_page(student, _STOPPED)
+        tunnel = self._tunnels.get(student.host)
+        if tunnel and tunnel.connected:
+            return self._remote_seat(student, tunnel).application
+        if student.host:
+            return self._waiting_page(student, proxy.UNREACHABLE)
+        if record.has_lab(self._classroom.name, student.lab):
+            with suppress(UsageError):  # the lab was just deleted
+                return self._local_seat(student).application
+        return self._waiting_page(student, _NOT_READY)
+
+    def _waiting_page(self, student: Student, reason: str) -> Application:
+        prefix = path_prefix(student.token)
         routes = [(f"{prefix}/(?:api/.+|terminal)", _Unavailable), *server.shared_files(prefix)]
         return self._application(routes, student.token, reason=reason)
 
@@ -147,6 +153,10 @@ class ClassServer(Router):
             self._revision, self._students, self._trainer_pages = None, {}, {}
             if isinstance(error, FileNotFoundError):
                 self.stop.set()
+        self._close_outdated_seats()
+
+    def _close_outdated_seats(self) -> None:
+        """End the session of each student who was removed, or whose link or lab has changed."""
         for name, seat in list(self._seats.items()):
             if seat.student != self._students.get(path_prefix(seat.student.token)):
                 del self._seats[name]

@@ -1,4 +1,8 @@
-"""Expands the `details.assets` of index.json into single files, and reads them."""
+"""Expands the `details.assets` of index.json into single files, and reads them.
+
+For example, `{"host01": [{"file": "*.yaml", "target": "~/app"}]}` copies the scenario's
+assets/pod.yaml to /root/app/pod.yaml on the first node.
+"""
 
 from __future__ import annotations
 
@@ -79,7 +83,7 @@ def _expand_entry(root: Path, entry: Fields, host: int) -> list[Asset]:
 
 def _target_directory(entry: Fields) -> str:
     target = entry.text("target")
-    if entry.line("target") != " ".join(target.split(" ")):
+    if entry.line("target") != target:  # it has control characters or unusual whitespace
         raise entry.error("target", f"invalid directory {target!r}")
     below_home = re.sub(r"^(~|\$HOME)(/+|$)", "", target)
     return "/" + posixpath.normpath(posixpath.join(_HOME, below_home)).lstrip("/")
@@ -89,20 +93,25 @@ def _matches(root: Path, pattern: str, index: Path) -> Iterator[tuple[str, str]]
     """Yield each matching file's path below `root`, and its path below the target directory."""
     relative = posixpath.join("assets", pattern)
     path = files.resolve(root, relative, index)
-    if not _WILDCARD.search(pattern):
-        # Some authors give the path from the scenario's directory.
-        if not os.path.lexists(path) and os.path.lexists(root / pattern):
-            relative, path = pattern, files.resolve(root, pattern, index)
-        if not os.path.isdir(path):  # noqa: PTH112 - Path.is_dir raises if the name is too long
-            # Authors disagree on whether `dir/file` keeps its directory, so provide both.
-            yield relative, posixpath.basename(relative)
-            name = posixpath.normpath(pattern)
-            if "/" in name and not name.startswith("..") and relative != pattern:
-                yield relative, name
-            return
+    if _WILDCARD.search(pattern):
+        yield from _glob_matches(root, pattern, index)
+        return
+    # Some authors give the path from the scenario's directory.
+    if not os.path.lexists(path) and os.path.lexists(root / pattern):
+        relative, path = pattern, files.resolve(root, pattern, index)
+    if os.path.isdir(path):  # noqa: PTH112 - Path.is_dir raises if the name is too long
         for parts in _walk(root, relative, index):
             yield posixpath.join(relative, *parts), posixpath.join(path.name, *parts)
         return
+    # Authors disagree on whether `dir/file` keeps its directory, so provide both.
+    yield relative, posixpath.basename(relative)
+    name = posixpath.normpath(pattern)
+    is_below_assets = relative != pattern and not name.startswith("..")
+    if "/" in name and is_below_assets:
+        yield relative, name
+
+
+def _glob_matches(root: Path, pattern: str, index: Path) -> Iterator[tuple[str, str]]:
     wanted = PurePosixPath(pattern).parts
     for parts in _walk(root, "assets", index):
         if _selects(wanted, parts):

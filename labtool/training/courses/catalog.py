@@ -1,4 +1,11 @@
-"""Finds the scenarios of a course. A broken scenario is listed with its error."""
+"""Finds the scenarios of a course. A broken scenario is listed with its error.
+
+A directory with an index.json is a scenario. A structure.json lists the directories to search, in
+order; without one, all subdirectories are searched.
+
+Outside Git, `a/pods/intro` and `b/pods/intro` both have the "own ID" `pods/intro`. `load` gives
+such scenarios longer IDs, and `Course.ids` matches stored progress to them by its directory.
+"""
 
 from __future__ import annotations
 
@@ -74,6 +81,7 @@ class Course:
         release that wrote it.
         """
         path = Path(directory)
+        # Progress is stored under the directory if another scenario already had the ID.
         own_id = loader.id_below(path.parent, path) if key == directory else key
         candidates = self.by_own_id.get(own_id, [])
         if not candidates:

@@ -93,26 +93,29 @@ def obtain_images(
     available, unreachable = [], set[str]()
     failures: dict[str, list[str]] = {}
     for image in images(course):
-        registry = image.partition("/")[0]
-        reason = ""
-        if image in preloaded or image_load.is_local(image):
-            pass
+        is_present = image in preloaded or image_load.is_local(image)
+        if is_present:
+            available.append(image)
         elif not pull:
-            reason = "not in Docker"
-        elif registry in unreachable:
-            reason = f"{registry} is not available"
-        elif cause := _pull(image, console):
-            reason = files.printable(cause)[-200:]
-            if _UNREACHABLE.search(cause):
-                unreachable.add(registry)
-                reason = f"{registry} is not available"
-        if reason:
+            failures.setdefault("not in Docker", []).append(image)
+        elif reason := _pull_if_reachable(image, unreachable, console):
             failures.setdefault(reason, []).append(image)
         else:
             available.append(image)
     for reason, names in failures.items():
         console.warn(f"{counted(len(names), 'image')} not preloaded ({reason}): {', '.join(names)}")
     return available
+
+
+def _pull_if_reachable(image: str, unreachable: set[str], console: Console) -> str:
+    """Return why an image was not pulled, or "". Add its registry to `unreachable` if it is."""
+    registry = image.partition("/")[0]
+    if registry not in unreachable:
+        cause = _pull(image, console)
+        if not _UNREACHABLE.search(cause):
+            return files.printable(cause)[-200:]
+        unreachable.add(registry)
+    return f"{registry} is not available"
 
 
 def _pull(image: str, console: Console) -> str:

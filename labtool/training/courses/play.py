@@ -2,6 +2,9 @@
 
 The command line and the web UI both call these functions. The caller must get the user's consent
 before `start`, because the scripts are someone else's and run as root.
+
+A scenario is reset by loading the "baseline", a save of the lab from before its start. A "lesson"
+is a scenario of a built-in course, whose own scripts set it up and revert it instead.
 """
 
 from __future__ import annotations
@@ -287,14 +290,7 @@ def reset(topology: Topology, provider: Provider, console: Console) -> Topology:
     """
     lab = topology.name
     if attempts.current_lesson(lab):
-        with operations.lock(lab):
-            # A partly reverted lesson cannot be resumed.
-            attempts.update(lab, lambda attempt: replace(attempt, began=0.0))
-            course = lessons.course_for(topology)
-            with console.step(course.clean_up_title):
-                course.clean_up(topology, provider)
-            operations.finish(lab, OperationKind.SCENARIO)
-            power.wait_ready(topology, console)
+        _end_lesson(topology, provider, console)
         return topology
     interrupted = attempts.current(lab) is None and can_reset(lab)
     save = baseline.NAME if interrupted else attempts.require_started(lab).baseline
@@ -305,3 +301,15 @@ def reset(topology: Topology, provider: Provider, console: Console) -> Topology:
             next_step=f"load another save (labtool saves list {lab}), or delete and create the lab",
         )
     return baseline.restore(lab, save, console)
+
+
+def _end_lesson(topology: Topology, provider: Provider, console: Console) -> None:
+    lab = topology.name
+    with operations.lock(lab):
+        # A partly reverted lesson cannot be resumed.
+        attempts.update(lab, lambda attempt: replace(attempt, began=0.0))
+        course = lessons.course_for(topology)
+        with console.step(course.clean_up_title):
+            course.clean_up(topology, provider)
+        operations.finish(lab, OperationKind.SCENARIO)
+        power.wait_ready(topology, console)

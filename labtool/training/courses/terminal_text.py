@@ -14,6 +14,7 @@ from rich.text import Text
 from labtool.training.courses import files
 
 _FENCE = re.compile(r"\s*(`{3,}|~{3,})([^`]*)$")
+# Killercoda's markers: `{{exec}}` after code, and `{{TRAFFIC_HOST1_80}}` for a link to a port.
 _ACTION = re.compile(r"(?<=`)\{\{(?:(?:exec|execute|copy|open)\b[^{}]{0,40})?\}\}")
 _TRAFFIC = re.compile(r"\{\{TRAFFIC_(?:HOST(\d)_(\d{1,5})|SELECTOR)\}\}")
 # Inline code, which may contain angle brackets, or one of the tags that authors use for layout.
@@ -32,7 +33,10 @@ class _Page:
     """Tracks whether the text is inside a collapsed section, such as a hint or a solution."""
 
     def __init__(self, *, expand: bool) -> None:
-        self.expand, self.depth, self.in_summary, self.collapsed = expand, 0, False, 0
+        self.expand = expand
+        self.depth = 0  # the number of open <details> elements
+        self.in_summary = False
+        self.collapsed = 0  # the number of sections hidden so far
 
     @property
     def visible(self) -> bool:
@@ -42,19 +46,22 @@ class _Page:
         """Yield the visible parts of a line outside a code block, each with its style."""
         style = "bold" if line.startswith("#") else ""
         for position, token in enumerate(_TOKEN.split(_ACTION.sub("", line))):
-            if position % 2 and token.startswith("<"):
+            is_markup = position % 2 == 1  # `split` alternates between text and matches
+            if is_markup and token.startswith("<"):
                 yield self._tag(token), "bold"
-            elif self.visible and position % 2:
+            elif is_markup and self.visible:
                 yield token, "cyan"
             elif self.visible:
                 for index, part in enumerate(_BOLD.split(files.printable(html.unescape(token)))):
                     yield part, "bold" if index % 2 or self.in_summary else style
 
     def _tag(self, tag: str) -> str:
+        """Enter or leave a section, and return the text that stands for an HTML tag."""
         name = _TAG_NAME.findall(tag)[0][1:].lower()
         if name == "details":
             self.depth += 1
-            self.collapsed += not self.expand
+            if not self.expand:
+                self.collapsed += 1
         elif name == "/details":
             self.depth, self.in_summary = max(self.depth - 1, 0), False
         elif name == "summary":
@@ -65,8 +72,9 @@ class _Page:
             return "\n" if visible else ""
         if not self.visible:
             return ""
-        link = _LINK.search(tag)
-        return f"[{link[1]}] " if link else "\n" if name == "br" else ""
+        if link := _LINK.search(tag):
+            return f"[{link[1]}] "
+        return "\n" if name == "br" else ""
 
 
 def render(markdown: str, addresses: Sequence[str], *, expand: bool = False) -> tuple[Text, int]:
@@ -77,19 +85,33 @@ def render(markdown: str, addresses: Sequence[str], *, expand: bool = False) -> 
         addresses: the addresses of host 1 and, if there is one, host 2, for links to their ports.
         expand: whether to include the contents of `<details>` sections.
     """
-    page, text, fence, blank = _Page(expand=expand), Text(), "", True
-    for line in _with_links(files.printable(markdown), addresses).split("\n"):
-        marker = _FENCE.match(line)
-        if marker and (not fence or marker[1].startswith(fence)):
-            fence = "" if fence else marker[1]
+    page, text = _Page(expand=expand), Text()
+    after_blank_line = True
+    for line, is_code in _lines(_with_links(files.printable(markdown), addresses)):
+        if is_code and not page.visible:
             continue
-        parts = ([(line, "cyan")] if page.visible else []) if fence else list(page.prose(line))
-        empty = not any(part.strip() for part, _ in parts)
-        if not empty or (page.visible and (fence or not blank)):
-            text.append_tokens([*([] if empty else parts), ("\n", "")])
-            blank = empty
+        parts = [(line, "cyan")] if is_code else list(page.prose(line))
+        if any(part.strip() for part, _ in parts):
+            text.append_tokens([*parts, ("\n", "")])
+            after_blank_line = False
+        elif page.visible and (is_code or not after_blank_line):  # only code repeats blank lines
+            text.append_tokens([("\n", "")])
+            after_blank_line = True
     text.rstrip()
     return text, page.collapsed
+
+
+def _lines(markdown: str) -> Iterator[tuple[str, bool]]:
+    """Yield each line except the fences of code blocks, and whether it is in such a block."""
+    open_fence = ""
+    for line in markdown.split("\n"):
+        fence = _FENCE.match(line)
+        if fence and not open_fence:
+            open_fence = fence[1]
+        elif fence and fence[1].startswith(open_fence):
+            open_fence = ""
+        else:
+            yield line, bool(open_fence)
 
 
 def _with_links(markdown: str, addresses: Sequence[str]) -> str:

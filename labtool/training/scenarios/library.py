@@ -1,6 +1,9 @@
 """Finds practice scenarios by ID, among the built-in ones and in the user's directories.
 
 A scenario is a directory that contains a scenario.yaml. The directory's name is its ID.
+
+There are two kinds of copies. A lab has a copy of each scenario that was started on it, for the
+reset. An exam uses "frozen" copies, exam-tasks/DIGEST/ID, so that edits cannot change its tasks.
 """
 
 from __future__ import annotations

@@ -40,13 +40,11 @@ def assess(files: Iterable[Path], exam: str) -> list[Competency]:
     """Return the competencies that the reports of an exam tested, weakest first."""
     outline = curriculum.load(exam)
     history: dict[str, list[results.Task]] = {name: [] for name in outline.competencies}
-    for file in sorted(files, key=lambda file: file.stem.rpartition("_")[2]):
+    for file in sorted(files, key=lambda file: file.stem.rpartition("_")[2]):  # LAB_TIME.json
         with suppress(LabtoolError, OSError):  # `labtool exam scores` reports a damaged one
             report = results.read([file])[0]
-            for task in report.tasks if report.exam == exam else ():
-                # A late task earns nothing, whatever the learner knew.
-                for name in _competencies(task) if task.points > 0 and not task.late else ():
-                    history.get(name, []).append(task)
+            if report.exam == exam:
+                _add_tasks(history, report)
     scores = []
     for name, tasks in history.items():
         if recent := tasks[-_RECENT_TASKS:]:
@@ -54,6 +52,16 @@ def assess(files: Iterable[Path], exam: str) -> list[Competency]:
             weak = per_cent < outline.passing_percent
             scores.append(Competency(name, outline.summary(name), per_cent, len(recent), weak))
     return sorted(scores, key=lambda score: (score.per_cent, -score.tasks))
+
+
+def _add_tasks(history: dict[str, list[results.Task]], report: results.ScoreReport) -> None:
+    """Append each task to the history of those of its competencies that the curriculum has."""
+    for task in report.tasks:
+        if task.late or task.points <= 0:  # it earns nothing, whatever the learner knew
+            continue
+        for name in _competencies(task):
+            if name in history:
+                history[name].append(task)
 
 
 def _competencies(task: results.Task) -> tuple[str, ...]:

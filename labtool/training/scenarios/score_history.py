@@ -6,7 +6,6 @@ The reports are outside the lab's own directory, so they survive when the lab is
 from __future__ import annotations
 
 import datetime as dt
-import itertools
 from pathlib import Path
 from typing import Any
 
@@ -41,10 +40,7 @@ def store(exam: Exam, lab: str, language: str) -> Path:
     try:
         if stored := [file for file in files(lab)[-1:] if file.read_bytes() == data]:
             return stored[0].with_suffix(".html")
-        parent, now = directory(lab), dt.datetime.now(dt.UTC)
-        times = (now + dt.timedelta(seconds=delay) for delay in itertools.count())
-        candidates = (parent / f"{lab}_{time:{TIME_FORMAT}}.json" for time in times)
-        file = next(file for file in candidates if not file.exists())
+        file = _unused_file(lab)
         write(file, data, page)
     except OSError as error:
         raise LabtoolError(
@@ -53,6 +49,14 @@ def store(exam: Exam, lab: str, language: str) -> Path:
             next_step=f"fix the cause, then run labtool exam end {lab}",
         ) from error
     return file.with_suffix(".html")
+
+
+def _unused_file(lab: str) -> Path:
+    """Return a report's path with the current time, or with the next second that is free."""
+    time = dt.datetime.now(dt.UTC)
+    while (file := directory(lab) / f"{lab}_{time:{TIME_FORMAT}}.json").exists():
+        time += dt.timedelta(seconds=1)
+    return file
 
 
 def write(file: Path, data: bytes, page: bytes) -> None:

@@ -48,10 +48,10 @@ def run_all(
     """Run a scenario once per solution and mistake. The initial state must never pass."""
     for solution in (*scenario.solutions, *scenario.mistakes):
         fails = set(solution.fails) if isinstance(solution, Mistake) else set()
-        began = time.monotonic()
+        start_began = time.monotonic()
         # Without a start time, a pass is not recorded as the user's progress.
         attempt = replace(play.start(topology, provider, scenario, console), began=0.0)
-        start_seconds = time.monotonic() - began
+        start_seconds = time.monotonic() - start_began
         messages: tuple[str, ...] = ()
         try:
             problem = _initial_state_problem(play.check(topology, provider, attempt))
@@ -61,10 +61,10 @@ def run_all(
         except LabtoolError as error:
             problem = str(error)
         finally:
-            began = time.monotonic()
+            reset_began = time.monotonic()
             play.reset(topology, provider, attempt, console)
         outcome = "fails as expected" if fails else "passes"
-        timing = f"start {start_seconds:.0f} s, reset {time.monotonic() - began:.0f} s"
+        timing = f"start {start_seconds:.0f} s, reset {time.monotonic() - reset_began:.0f} s"
         yield SelftestResult(solution.name.en, problem, f"{outcome}; {timing}", messages)
 
 
@@ -84,6 +84,14 @@ def _initial_state_problem(results: list[CheckResult]) -> str:
     return ""
 
 
+def _unexpected(results: list[CheckResult], fails: set[int]) -> Iterator[str]:
+    for number, result in enumerate(results, start=1):
+        must_fail = number in fails
+        if result.state is not (CheckState.FAILED if must_fail else CheckState.PASSED):
+            verb = "fail" if must_fail else "pass"
+            yield f"expected to {verb}: {result.claim} ({result.detail or 'passed'})"
+
+
 def _wait_for_results(
     topology: Topology, provider: Provider, attempt: Attempt, fails: set[int]
 ) -> tuple[str, tuple[str, ...]]:
@@ -94,13 +102,11 @@ def _wait_for_results(
     """
     streak, problem = 0, ""
     for _ in poll(SETTLE_SECONDS * topology.patience, every=2):
-        streak += 1
         results = play.check(topology, provider, attempt)
-        for number, result in enumerate(results, start=1):
-            if result.state is not (CheckState.FAILED if number in fails else CheckState.PASSED):
-                expected = "fail" if number in fails else "pass"
-                streak = 0
-                problem = f"expected to {expected}: {result.claim} ({result.detail or 'passed'})"
+        if unexpected := list(_unexpected(results, fails)):
+            streak, problem = 0, unexpected[-1]
+            continue
+        streak += 1
         # A single failure may only mean that the change has not taken effect yet.
         # `streak` counts the consecutive polls that gave the expected results.
         if streak == (play.REQUIRED_SIGHTINGS if fails else 1):

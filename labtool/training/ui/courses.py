@@ -127,7 +127,7 @@ def needs(session: UiSession, parameters: Parameters) -> Json:
 
 def start_arguments(session: UiSession, parameters: Parameters) -> list[str]:
     """Return the command that sets a scenario up. The page opens its first page afterwards."""
-    parameters.choice("consent", ("yes",))
+    parameters.choice("consent", ("yes",))  # raises unless the user has agreed to run its scripts
     blocked = parameters.choice("offline", ("true", "false")) == "true"
     directory = str(_selected(session, parameters).directory)
     options = ["--yes", "--no-open", *(["--offline"] if blocked else [])]
@@ -218,6 +218,7 @@ def image_files(root: Path, scenario: Scenario) -> set[Path]:
         sources: list[str] = []
         for text in (page.text, *(translation.text for translation in page.translations.values())):
             with suppress(UsageError):  # the page is too large to be shown
+                # Rendering passes each image's source to the callback.
                 document.render(page.file, text, (), sources.append)
         for source in sources:
             if relative := _find_image(root, scenario, page, source):

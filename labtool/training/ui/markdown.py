@@ -2,6 +2,8 @@
 
 Code never passes through HTML. The output has a numbered placeholder for each `Snippet`, with a
 random prefix, so the author's raw HTML can neither imitate a snippet nor change its text.
+
+For example, "`ls`{{exec}}" becomes `<code data-snippet="PREFIX-0"></code>` and a snippet that runs.
 """
 
 from __future__ import annotations
@@ -9,6 +11,7 @@ from __future__ import annotations
 import re
 import secrets
 import unicodedata
+from collections.abc import Iterator
 from dataclasses import dataclass
 from itertools import pairwise
 from typing import Literal
@@ -85,13 +88,20 @@ def to_html(source: str) -> tuple[str, dict[str, Snippet]]:
         if token.type in {"fence", "code_block"}:
             text, marker = token.content.removesuffix("\n"), token.meta.get("marker", "")
             replace(token, _snippet(text, _MARKER.match(marker), token.info, block=True))
-        for child, following in pairwise([*(token.children or ()), Token("text", "", 0)]):
-            if child.type == "code_inline":
-                match = _MARKER.match(following.content) if following.type == "text" else None
-                if match:
-                    following.content = following.content[match.end() :]
-                replace(child, _snippet(child.content, match, "", block=False))
+        for child, snippet in _inline_snippets(token):
+            replace(child, snippet)
     return parser.renderer.render(tokens, parser.options, {}), snippets
+
+
+def _inline_snippets(token: Token) -> Iterator[tuple[Token, Snippet]]:
+    """Yield each piece of inline code, and remove its marker from the text that follows it."""
+    end = Token("text", "", 0)
+    for child, following in pairwise([*(token.children or ()), end]):
+        if child.type == "code_inline":
+            marker = _MARKER.match(following.content) if following.type == "text" else None
+            if marker:
+                following.content = following.content[marker.end() :]
+            yield child, _snippet(child.content, marker, info="", block=False)
 
 
 def _parser() -> MarkdownIt:
@@ -145,7 +155,11 @@ def _line(state: StateBlock, number: int) -> str:
 
 
 def _fence_with_marker(state: StateBlock, start: int, end: int, silent: bool) -> bool:  # noqa: FBT001
-    """Parse a code block whose closing fence may have a marker, which CommonMark does not allow."""
+    """Parse a code block whose closing fence may have a marker, which CommonMark does not allow.
+
+    markdown-it's own rule, `fence`, does the parsing, but only up to a line with a marker. A
+    `silent` call only asks whether a block begins at line `start`.
+    """
     is_fence = fence(state, start, end, True)  # noqa: FBT003
     if silent or not is_fence:
         return is_fence

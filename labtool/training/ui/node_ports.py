@@ -67,7 +67,12 @@ class Listener:
         return f"/.labtool/{self.key}"
 
     def admit(self, request: Request) -> None:
-        """Return only if the request may reach the node."""
+        """Return only if the request may reach the node.
+
+        Raises:
+            RejectedError: the response to send instead. For the entry URL, this is the redirect
+                that sets the cookie.
+        """
         cookie = f"{_COOKIE}{self.local_port}={self.key}"
         entry = _ENTRY.fullmatch(request.target)
         if entry and hmac.compare_digest(entry[1], self.key):
@@ -151,6 +156,7 @@ class NodePorts:
         writer: asyncio.StreamWriter,
         routed: tuple[HttpConnection, Request] | None = None,
     ) -> None:
+        """Admit and relay a connection. `routed` has its first request if `route` has read it."""
         site = listener.site
         connection, request = routed or (_connection(writer.transport), None)
         self._connections[connection] = listener
@@ -264,17 +270,23 @@ async def _upload(
                 if request.header("upgrade").lower() == "websocket":
                     await _copy(reader, node)
                     return
-                remaining = int(request.header("content-length") or 0)
-                while remaining:
-                    chunk = await reader.readexactly(min(remaining, _CHUNK))
-                    node.write(chunk)
-                    remaining -= len(chunk)
-                    await node.drain()
-                await node.drain()
+                await _copy_body(request, reader, node)
                 request = await Request.read(reader)
                 listener.admit(request)
     finally:
         node.close()
+
+
+async def _copy_body(
+    request: Request, source: asyncio.StreamReader, target: asyncio.StreamWriter
+) -> None:
+    remaining = int(request.header("content-length") or 0)
+    while remaining:
+        chunk = await source.readexactly(min(remaining, _CHUNK))
+        target.write(chunk)
+        remaining -= len(chunk)
+        await target.drain()
+    await target.drain()
 
 
 async def _copy(source: asyncio.StreamReader, target: asyncio.StreamWriter) -> bool:

@@ -67,11 +67,16 @@ def catalog(session: UiSession, parameters: Parameters) -> Json:
     runnable = [scenario for scenario in scenarios if not runner.unmet_requirements(scenario)]
     # During an exam, earlier reports could reveal answers.
     files = [] if exam.current(lab) or session.exam_tasks else score_history.files(lab)
-    tested, weakest = readiness.assess(files, selected), []
-    for weak in [competency for competency in tested if competency.weak][: readiness.SHOWN]:
-        own = [scenario for scenario in runnable if weak.id in scenario.competencies_in(selected)]
-        suggested = readiness.next_scenario(own, selected, [], solved).id if own else ""
-        weakest.append(asdict(weak) | {"scenario": suggested})
+    tested = readiness.assess(files, selected)
+    weak = [competency for competency in tested if competency.weak]
+
+    def suggested_scenario(competency: str) -> str:
+        covering = [s for s in runnable if competency in s.competencies_in(selected)]
+        if not covering:
+            return ""
+        return readiness.next_scenario(covering, selected, weak=[], solved=solved).id
+
+    weakest = [asdict(c) | {"scenario": suggested_scenario(c.id)} for c in weak[: readiness.SHOWN]]
     return {
         "passing_percent": curriculum.load(selected).passing_percent,
         "competencies": len(curriculum.load(selected).competencies),

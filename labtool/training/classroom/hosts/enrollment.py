@@ -1,7 +1,8 @@
 """Adds the hosts of an inventory to a class.
 
 A wrong entry must not disconnect students. A host therefore keeps its stored SSH settings until the
-new ones are known to lead to it.
+new ones are known to lead to it. Each host proves which one it is with a fingerprint of its
+"share", the part of the class that is stored there.
 """
 
 from __future__ import annotations

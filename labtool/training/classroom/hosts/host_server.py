@@ -1,4 +1,7 @@
-"""Serves a host's share of a class to the trainer's server, and reports the state of its labs."""
+"""Serves a host's share of a class to the trainer's server, and reports the state of its labs.
+
+A share is the part of a class that has this host's students. The trainer's server polls `snapshot`.
+"""
 
 from __future__ import annotations
 
@@ -37,7 +40,7 @@ def snapshot(
     running, complete = scores.running(classroom), labs.complete(classroom)
     states = {}
     for index, student in enumerate(classroom.students):
-        name, own = student.lab, running.get(student.lab)
+        name, open_score = student.lab, running.get(student.lab)
         solved = progress.solved(name) if progress.own_file(name).exists() else {}
         own_exam = exam.of_class(name)
         reports = score_history.files(name)
@@ -48,9 +51,9 @@ def snapshot(
             "rows": {language: students[index] for language, students in rows.items()},
             "nodes": nodes.get(name, {}),
             "saves": catalog.names(name),
-            "exam": len(classroom.exams) if own else 0,
-            "ungraded": bool(own and own.state == "not graded"),
-            "exam_problem": own.problem if own else "",
+            "exam": len(classroom.exams) if open_score else 0,  # its number; it is the latest
+            "ungraded": bool(open_score and open_score.state == "not graded"),
+            "exam_problem": open_score.problem if open_score else "",
             "revision": revision,
             "results": None if is_known else _results(name, solved, own_exam, reports),
         }
@@ -58,6 +61,7 @@ def snapshot(
 
 
 def _results(name: str, solved: Json, running: exam.Exam | None, files: list[Path]) -> Json:
+    """Return a lab's progress and reports, with an interim report in case this host is lost."""
     reports, unfinished = [], None
     for file in files[-mirror.MAX_REPORTS :]:
         data, html = file.read_text("utf-8", "replace"), file.with_suffix(".html")

@@ -3,6 +3,15 @@
 Pages and commands read only this copy, so a lost host delays none of them. A host can describe only
 its own labs, and cannot change or remove a score report that has been copied, or add one to an
 exam that the trainer has ended for that student.
+
+The class's directory `mirror` has these files for each lab:
+
+    LAB.state.json      its latest `LabState`
+    LAB_TIME.json       each score report received, whether or not it counts
+    LAB.report.json     a report while it is being validated
+    LAB.exam.json       the interim report of a running exam, in case the host is lost
+    LAB.final.json      exists while its exam results are not accepted
+    LAB.abandoned.json  exists until its host knows that the exam has ended
 """
 
 from __future__ import annotations
@@ -167,9 +176,15 @@ def _bounded_json(lab: LabState) -> str:
     text = json.dumps(_printable(lab.model_dump(mode="json", exclude={"results"})))
     if len(text) <= _MAX_STATE_BYTES:
         return text
-    row = overview.Row("", "", "degraded", (), None, (), "the lab's description is too large")
+    row = _empty_row("degraded", "the lab's description is too large")
     kept = lab.model_dump(include={"exam", "ungraded", "revision"})
     return LabState(rows=dict.fromkeys(phrases.LANGUAGES, row), **kept).model_dump_json()
+
+
+def _empty_row(lab_state: overview.State, reason: str = "") -> overview.Row:
+    return overview.Row(
+        student="", lab="", state=lab_state, ports=(), current=None, solved=(), problem=reason
+    )
 
 
 def _printable(value: Any) -> Any:
@@ -277,7 +292,7 @@ class Reader(overview.Reader):
         if not student.host:
             return super()._row(classroom, student, topology)
         row = state(classroom.name, student.lab).rows.get(self._language)
-        row = row or overview.Row("", "", "not ready", (), None, ())
+        row = row or _empty_row("not ready")
         values = {field.name: getattr(row, field.name) for field in fields(row)}
         values |= {"student": student.name, "lab": student.lab, "host": student.host}
         if reason := problem(classroom.name, student.host):

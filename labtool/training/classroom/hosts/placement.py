@@ -50,13 +50,19 @@ def _rooms(classroom: Classroom, hosts: Sequence[str], console: Console) -> dict
         rooms[host] = mirror.parse(Room, ssh.run(classroom, host, argv, data).output)
 
     errors = remote.each("Check the hosts", check, hosts, console)
+    errors |= _duplicate_errors(rooms)
+    remote.require_success(errors, "cannot use", "fix these hosts, and repeat the command")
+    return {host: rooms[host] for host in hosts}
+
+
+def _duplicate_errors(rooms: dict[str, Room]) -> dict[str, UsageError]:
+    errors = {}
     first_names: dict[str, str] = {}
     for host, room in sorted(rooms.items()):
         other = first_names.setdefault(room.identity or host, host)
         if other != host:
             errors[host] = UsageError(f"it is listed under two names: {other} is the same host")
-    remote.require_success(errors, "cannot use", "fix these hosts, and repeat the command")
-    return {host: rooms[host] for host in hosts}
+    return errors
 
 
 def plan(
@@ -153,12 +159,14 @@ def forget(classroom: Classroom, hosts: Sequence[str], console: Console) -> None
     """Clean removed hosts. Those that fail stay in the record, for `class delete`."""
     errors = remote.clean(classroom, hosts, console)
     kept = (host for host in classroom.hosts if host.name in errors or host.name not in hosts)
+    # The list must not become empty, which would mean that the labs run on this computer.
     record.update_fields(classroom.name, hosts=tuple(kept) or classroom.hosts)
     if errors:
         console.warn(f"labs may remain on {', '.join(errors)}; class delete tries again")
 
 
 def _load_bundle(classroom: Classroom, names: list[str], console: Console) -> None:
+    """Give new hosts the archive of binaries and images. The first host creates a missing one."""
     name, directory = classroom.name, record.directory(classroom.name)
     hosts = [host for host in map(classroom.host, dict.fromkeys(names)) if not host.has_bundle]
     if not hosts:

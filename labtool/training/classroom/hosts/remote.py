@@ -1,4 +1,8 @@
-"""Applies class commands to the hosts in parallel. A host that fails affects only its students."""
+"""Applies class commands to the hosts in parallel. A host that fails affects only its students.
+
+A host stores its "share": the class with only its own students. This computer stores a "mirror":
+what each host last reported. `sync` updates both. A host is "lost" if the latest contact failed.
+"""
 
 from __future__ import annotations
 
@@ -25,6 +29,8 @@ _TIMEOUT_MEMORY_SECONDS = 20
 _PROBE_SECONDS = 60
 # This entry comes last, because tar accepts an archive that is cut off between two entries.
 _END_MARKER = "complete"
+# $0 is the host's state directory, and $1 the class's directory below it. The archive is unpacked
+# aside, and linked into place only if it is complete.
 # A changed class.json makes the host's server read the course again.
 _UNPACK = f"""cd "$0"; rm -rf "$1/upload"; mkdir "$1/upload"
 tar -x --no-same-owner -C "$1/upload"
@@ -68,7 +74,7 @@ def sync_host(name: str, host: str, console: Console) -> None:
         data = part.model_dump_json().encode()
         try:
             result = ssh.run(classroom, host, [ssh.LABTOOL, "class", "host", "sync"], data)
-            for lab in part.abandoned:
+            for lab in part.abandoned:  # the host now knows that these exams have ended
                 mirror.abandoned_marker(name, lab).unlink()
             if not classroom.host(host).has_files:
                 _upload(classroom, classroom.host(host))

@@ -1,7 +1,7 @@
 """Builds a host's share of a class on the trainer's computer, and applies it on that host.
 
-A share has only the host's own students. Its tokens open only the host's server, and are unrelated
-to the class's links.
+A share is a copy of the class with only the host's own students, and with paths on that host. Its
+tokens open only the host's server, and are unrelated to the class's links.
 """
 
 from __future__ import annotations
@@ -93,18 +93,35 @@ def use_scenarios(classroom: Classroom) -> None:
 def build(classroom: Classroom, host: Host, console: Console) -> Share:
     """Return a host's share."""
     name, students = classroom.name, classroom.students_on(host.name)
-    moved = partial(path_on, host, name)
+    host_path = partial(path_on, host, name)
+    # Each scenario's source by its destination, for the latest exam and the trainer's own ones.
     tasks = {Path(task): Path(task) for exam in classroom.exams[-1:] for task in exam.tasks}
     for directory in outgoing.own_scenarios(console):
         tasks[scenario_directory(name) / directory.name] = directory
     results = [file for s in students for file in score_history.directory(s.lab).glob("*Z.*")]
     results += [file for s in students if (file := progress.own_file(s.lab)).exists()]
-    part = Classroom(
+    part = _class_on(host, classroom)
+    return Share(
+        version=__version__,
+        sent=time.time(),
+        classroom=part,
+        tasks={
+            host_path(target / FILE): (task / FILE).read_bytes() for target, task in tasks.items()
+        },
+        results={host_path(file): file.read_bytes() for file in results},
+        abandoned=[s.lab for s in students if mirror.abandoned_marker(name, s.lab).exists()],
+    )
+
+
+def _class_on(host: Host, classroom: Classroom) -> Classroom:
+    name, students = classroom.name, classroom.students_on(host.name)
+    host_path = partial(path_on, host, name)
+    return Classroom(
         name=name,
         share=True,
         no_pull=classroom.no_pull,
-        spec=map_paths(classroom.spec, moved),
-        course=classroom.course and str(moved(classroom.course)),
+        spec=map_paths(classroom.spec, host_path),
+        course=classroom.course and str(host_path(classroom.course)),
         save=classroom.save,
         token=host.token,
         students=tuple(
@@ -112,17 +129,9 @@ def build(classroom: Classroom, host: Host, console: Console) -> Share:
             for s in students
         ),
         exams=tuple(
-            exam.model_copy(update={"tasks": tuple(str(moved(task)) for task in exam.tasks)})
+            exam.model_copy(update={"tasks": tuple(str(host_path(task)) for task in exam.tasks)})
             for exam in classroom.exams
         ),
-    )
-    return Share(
-        version=__version__,
-        sent=time.time(),
-        classroom=part,
-        tasks={moved(target / FILE): (task / FILE).read_bytes() for target, task in tasks.items()},
-        results={moved(file): file.read_bytes() for file in results},
-        abandoned=[s.lab for s in students if mirror.abandoned_marker(name, s.lab).exists()],
     )
 
 
@@ -158,6 +167,8 @@ def apply(share: Share, console: Console) -> None:
         paths.write_private(paths.private_dir(path.parent) / path.name, data)
 
     def merge(stored: Classroom) -> Classroom:
+        # Stored students win, because this host knows the state of their labs. A removed student
+        # stays in the record until their lab is deleted below.
         students = {student.lab: student for student in (*wanted.students, *stored.students)}
         return wanted.model_copy(update={"students": tuple(students.values())})
 

@@ -1,4 +1,11 @@
-"""Runs a host's web server for as long as an SSH connection lasts, and forwards a socket to it."""
+"""Runs a host's web server for as long as an SSH connection lasts, and forwards a socket to it.
+
+1. `ssh` starts `labtool class host serve` on the host, which prints its port.
+2. Through that connection's control socket, a local Unix socket is forwarded to the port.
+3. Students' requests use this socket, as does a poll that copies the state of the host's labs.
+
+If the connection fails, the reason is stored for the trainer, and these steps are repeated.
+"""
 
 from __future__ import annotations
 
@@ -117,14 +124,7 @@ class Tunnel:
             port = await asyncio.wait_for(_port(child.stdout), 4 * self._timeout)
             forward = ["-Oforward", f"-L{self._socket}:127.0.0.1:{port}", host]
             await asyncio.to_thread(process.run, ["ssh", "-Fnone", "-S", self._control, *forward])
-            while child.returncode is None:
-                try:
-                    await self._poll()
-                except FAILURES as error:  # the students' shells outlive a slow or failed poll
-                    if not self.connected:
-                        raise
-                    self._report(error)
-                await asyncio.sleep(_POLL_SECONDS)
+            await self._poll_until_exit(child)
             raise ProviderError("the SSH connection was closed")
         finally:
             self.connected = False
@@ -133,6 +133,17 @@ class Tunnel:
             for path in (self._control, self._socket):
                 path.unlink(missing_ok=True)
             await child.communicate(b"")
+
+    async def _poll_until_exit(self, child: asyncio.subprocess.Process) -> None:
+        """Only the first poll must succeed, so that the students' shells outlive a slow one."""
+        while child.returncode is None:
+            try:
+                await self._poll()
+            except FAILURES as error:
+                if not self.connected:
+                    raise
+                self._report(error)
+            await asyncio.sleep(_POLL_SECONDS)
 
     async def _poll(self) -> None:
         name, host, now = self._name, self._host.name, time.time()

@@ -1,4 +1,12 @@
-"""Takes a lab through an exam: opens, leaves and finishes its tasks."""
+"""Takes a lab through an exam: opens, leaves and finishes its tasks.
+
+Each task is a practice scenario, and only one is open at a time. Leaving a task grades it. An
+"isolated" task, which cannot disturb others, is then "parked": it stays set up, so the learner can
+return to their work. Any other task is reset. A "supervised" exam is that of a class.
+
+An `Exam` is immutable, so each step returns a changed copy. `began` is 0 while no task is open, and
+`given` lists the checks that passed before the learner did anything.
+"""
 
 from __future__ import annotations
 
@@ -159,6 +167,7 @@ class Examiner:
         return save(self.lab, replace(exam, given=initially_passing, began=began))
 
     def _with_boots(self, attempt: Attempt) -> Attempt:
+        """Add the nodes' boot IDs if a restart could undo the task's faults, to detect one."""
         nodes = self.topology.nodes if attempt.scenario.volatile else ()
         boots = attempt.boots or {node.name: grading.boot_id(self._runner, node) for node in nodes}
         return replace(attempt, boots=boots)
@@ -168,7 +177,7 @@ class Examiner:
         if exam.is_over or not grading.has_restarted(self._runner, attempt.boots):
             return exam
         self.console.warn(f"task {exam.number} starts over, because lab {self.lab} was restarted")
-        replace(attempt, began=0.0).save(self.lab)
+        replace(attempt, began=0.0).save(self.lab)  # so that `submit` resets it without grading
         return self._set_up(self.submit(exam))
 
     def record_progress(self) -> None:

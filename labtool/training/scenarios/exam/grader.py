@@ -1,4 +1,8 @@
-"""Runs the checks of an exam's tasks, and keeps the best result of each."""
+"""Runs the checks of an exam's tasks, and keeps the best result of each.
+
+A `Parked` task is one that is still set up. Its `game` is the state of its scenario, and `given`
+lists the checks that passed before the learner did anything.
+"""
 
 from __future__ import annotations
 
@@ -56,8 +60,8 @@ class Grader:
             results = play.check(self.topology, self.provider, attempt)
             unknown = [result for result in results if result.state is CheckState.UNKNOWN]
             if not unknown:
-                break
-        if not (unknown and conclusive):
+                return results
+        if not conclusive:
             return results
         raise LabtoolError(
             f"a check of {attempt.scenario.id} could not run on lab {self.lab}",
@@ -77,7 +81,13 @@ class Grader:
         labels = {CheckState.FAILED: "", CheckState.UNKNOWN: "could not check: "}
         wrong = (f"{r.claim}: {labels[r.state]}{r.detail}" for r in results if r.state in labels)
         reached = earned_points(results, task.given)
-        grade = TaskGrade(attempt.folder, reached, attempt.scenario.points, 0.0, tuple(wrong))
+        grade = TaskGrade(
+            folder=attempt.folder,
+            reached=reached,
+            points=attempt.scenario.points,
+            seconds=0.0,
+            wrong=tuple(wrong),
+        )
         return _record(exam, number, grade, seconds)
 
     def _results(self, exam: Exam, number: int, task: Parked) -> list[CheckResult]:

@@ -50,6 +50,8 @@ class ActionModule(ActionBase):
         return {**result, **report}
 
     def _update(self, cluster: objects.Cluster, task_vars: dict[str, Any]) -> dict[str, Any]:
+        """Apply the manifests to an existing lab, whose objects may have been edited."""
+        # Reading the edits needs the API server. This call waits for it, and marks new Nodes.
         ready = self._apply(task_vars, manifests=False)
         if ready.get("failed"):
             return ready

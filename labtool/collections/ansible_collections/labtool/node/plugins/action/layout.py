@@ -42,17 +42,18 @@ class ActionModule(ActionBase):
         # The settings may be variables of any group. Those of the standard group come first.
         preferred = groups.get("etcd" if kind == "etcd" else "masters", [])
         scopes = [*(hostvars[host] for host in preferred), task_vars, *hostvars.values()]
-        name = self._templar.template(
-            next((s["lab_name"] for s in scopes if "lab_name" in s), kind)
-        )
-        config = self._templar.template(
-            next((s["lab_config"] for s in scopes if "lab_config" in s), {})
-        )
-        plain = json.loads(json.dumps([{"name": name, **config}, groups, variables]))
+        name = self._templar.template(_first_value(scopes, "lab_name", default=kind))
+        config = self._templar.template(_first_value(scopes, "lab_config", default={}))
         try:
-            layout = standalone.arrange(*plain, kubernetes=kind != "etcd")
+            layout = standalone.arrange(
+                _plain({"name": name, **config}),
+                _plain(groups),
+                _plain(variables),
+                kubernetes=kind != "etcd",
+            )
         except LabtoolError as error:
             raise AnsibleActionFail(str(error)) from None
+        # Warn about settings that labtool ignores. `raw_get` evaluates none of their templates.
         raw = [item for h in layout.roles for item in task_vars["hostvars"].raw_get(h).items()]
         names = {unused.label(str(key), value) for key, value in raw if key not in VARIABLES}
         # The variables of a standalone etcd's hosts may describe a cluster that another tool runs.
@@ -68,6 +69,15 @@ class ActionModule(ActionBase):
             for host, role in layout.roles.items()
         }
         return {**result, "changed": False, "hosts": hosts, "unused": dict(layout.unused)}
+
+
+def _first_value(scopes: list[Any], variable: str, default: object) -> Any:
+    return next((scope[variable] for scope in scopes if variable in scope), default)
+
+
+def _plain(value: object) -> Any:
+    """Convert Ansible's tagged values to built-in types."""
+    return json.loads(json.dumps(value))
 
 
 def _strings(host_vars: Mapping[str, Any], keys: tuple[str, ...]) -> dict[str, str]:

@@ -45,7 +45,7 @@ class ActionModule(ActionBase):
         task_vars = task_vars or {}
         args = options.validate("labtool.node.plan", self._task.args, {"groups", "config"})
         groups = {name: list(task_vars["groups"].get(name, [])) for name in args["groups"]}
-        groups, config = json.loads(json.dumps([groups, args.get("config", {})]))
+        groups, config = _plain(groups), _plain(args.get("config", {}))
         source = _source(task_vars)
         standard = standard_roles(groups)
         try:
@@ -57,7 +57,12 @@ class ActionModule(ActionBase):
             planned = standalone.plan(config, inspected_hosts, source, _Console(quiet=True))
         except LabtoolError as error:
             raise AnsibleActionFail(str(error)) from None
-        return {**result, "changed": False, **json.loads(json.dumps(planned))}
+        return {**result, "changed": False, **_plain(planned)}
+
+
+def _plain(value: object) -> Any:
+    """Return a copy that has only JSON's types, and none of Ansible's tagged values."""
+    return json.loads(json.dumps(value))
 
 
 def _source(task_vars: Mapping[str, Any]) -> Path:
@@ -70,10 +75,11 @@ def _source(task_vars: Mapping[str, Any]) -> Path:
 def _inspected_host(name: str, role: Role | None, variables: Mapping[str, Any]) -> InspectedHost:
     if "lab_host" not in variables:
         raise AnsibleActionFail(f"{name} was not inspected; run the playbook without --limit")
-    keys = ("lab_host", "node_address", "node_name", "ansible_host", "lab_placement")
-    inspected, address, node_name, host, placement = json.loads(
-        json.dumps([variables.get(k, "") for k in keys])
-    )
+    inspected = _plain(variables["lab_host"])  # from labtool.node.inspect
+    address = _plain(variables.get("node_address", ""))
+    node_name = _plain(variables.get("node_name", ""))
+    host = _plain(variables.get("ansible_host", ""))
+    placement = _plain(variables.get("lab_placement", ""))  # from labtool.node.layout
     facts = SshHostFacts.parse(
         inspected["report"], uid=inspected["uid"], sudo=True, clock=inspected["clock"]
     )

@@ -3,6 +3,9 @@
 """An Ansible callback plugin that reports a playbook's progress to labtool as JSON lines.
 
 labtool reads them from a pipe instead of parsing Ansible's own output, whose format is not stable.
+
+It also prepares Ansible's main process for its forked workers, which inherit the modules that are
+imported here without being used, and a running Python process (a "session") in each container.
 """
 
 from __future__ import annotations

@@ -103,19 +103,22 @@ def observe(components: list[str], previous: dict[str, Any], patience: int) -> d
 
 
 def next_state(previous: dict[str, Any], start: Start, now: float, patience: int) -> dict[str, Any]:
-    """Return a component's state after one more observation."""
+    """Return a component's state after one more observation.
+
+    `failing` means that its latest start ended with a permanent error, and `looping` that it has
+    exited often enough to end a wait. `patience` is the timeout multiplier for slow nodes.
+    """
     # Exits before the last change of the configuration do not count, because that may be the fix.
     exits = [item for item in previous.get("exits", []) if item["started"] >= start.configured]
     has_exited = start.exit_code is not None and start.started >= start.configured
     if has_exited and all(item["restarts"] != start.restarts for item in exits):
         identity = {"started": start.started, "restarts": start.restarts}
         exits.append({**identity, "seen": now, "error": start.permanent_error})
-    count, seconds = TEMPORARY_LIMITS
-    relevant = exits
     if start.permanent_error:
-        count, seconds = PERMANENT_LIMITS
-        relevant = [item for item in exits if item["error"] == start.permanent_error]
-    persists = len(relevant) >= count and now - relevant[0]["seen"] >= seconds * patience
+        same_error = [item for item in exits if item["error"] == start.permanent_error]
+        persists = _reach_limits(same_error, PERMANENT_LIMITS, now, patience)
+    else:
+        persists = _reach_limits(exits, TEMPORARY_LIMITS, now, patience)
     return {
         "exits": exits,
         "failing": has_exited and bool(start.permanent_error),
@@ -125,6 +128,13 @@ def next_state(previous: dict[str, Any], start: Start, now: float, patience: int
         "configuration_age": now - start.configured,
         "log": list(start.log),
     }
+
+
+def _reach_limits(
+    exits: list[dict[str, Any]], limits: tuple[int, int], now: float, patience: int
+) -> bool:
+    min_exits, min_seconds = limits
+    return len(exits) >= min_exits and now - exits[0]["seen"] >= min_seconds * patience
 
 
 def _kubelet_start() -> Start | None:

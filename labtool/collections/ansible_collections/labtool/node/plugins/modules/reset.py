@@ -260,26 +260,15 @@ class Reset:
 
     def delete_chains(self, binary: str) -> None:
         """Delete the lab's iptables chains and the rules that jump to them."""
-        table, prefixes = "", tuple(self.resources["chains"])
-        rules: list[list[str]] = []
-        names: list[tuple[str, str]] = []
-        for line in self.run(f"{binary}-save").splitlines():
-            if line.startswith("*"):
-                table = line[1:]
-            elif line.startswith(":") and line[1:].startswith(prefixes):
-                names.append((table, line[1:].split()[0]))
-            elif line.startswith("-A"):
-                args = [arg.strip('"') for arg in re.findall(r'"[^"]*"|\S+', line)]
-                if not args[1].startswith(prefixes) and any(
-                    token.startswith(prefixes) for token in args[2:]
-                ):
-                    rules.append([table, *args[1:]])
-        for rule_table, *rule in rules:
-            self.run(binary, "-w", "-t", rule_table, "-D", *rule)
+        chains, jumps = find_chains(self.run(f"{binary}-save"), tuple(self.resources["chains"]))
+        # A chain can be deleted (-X) only if it is empty (-F) and no rule jumps to it.
+        for table, rule in jumps:
+            self.run(binary, "-w", "-t", table, "-D", *rule)
         for flag in ("-F", "-X"):
-            for rule_table, chain in names:
-                self.run(binary, "-w", "-t", rule_table, flag, chain)
-        self.removed += [f"{len(names)} chains of {binary}"] if names else []
+            for table, chain in chains:
+                self.run(binary, "-w", "-t", table, flag, chain)
+        if chains:
+            self.removed.append(f"{len(chains)} chains of {binary}")
 
     def remove_files(self) -> None:
         """Remove the deployed files, the components' data and the block in /etc/hosts."""
@@ -330,15 +319,41 @@ class Reset:
         names = record.read_text(encoding="utf-8").split() if record.exists() else []
         if names:
             env = {"DEBIAN_FRONTEND": "noninteractive"}
-            argv = ["apt-get", "-qq", "-y", "-o", "DPkg::Lock::Timeout=120", "purge", *names]
-            simulated = self.run(*argv[:2], "-s", *argv[2:])
+            purge = ["-y", "-o", "DPkg::Lock::Timeout=120", "purge", *names]
+            simulated = self.run("apt-get", "-qq", "-s", *purge)
             purged = set(re.findall(r"^Purg (\S+)", simulated, re.MULTILINE))
             # Keep all of them if a package that was installed later depends on one.
             if purged <= set(names):
-                self.module.run_command(argv, environ_update=env, check_rc=True)
+                self.module.run_command(
+                    ["apt-get", "-qq", *purge], environ_update=env, check_rc=True
+                )
                 self.removed.append(f"{len(names)} packages")
                 if "haproxy" in names:
                     remove_path(Path("/var/lib/haproxy"))  # a purge leaves its log socket
+
+
+def find_chains(
+    saved: str, prefixes: tuple[str, ...]
+) -> tuple[list[tuple[str, str]], list[tuple[str, list[str]]]]:
+    """Return the lab's chains, and other chains' rules that jump to them, each with its table.
+
+    `saved` is the output of iptables-save:
+
+        *nat                        starts a table
+        :KUBE-SERVICES - [0:0]      declares a chain
+        -A OUTPUT -j KUBE-SERVICES  appends a rule to the chain OUTPUT
+    """
+    table, chains, jumps = "", [], []
+    for line in saved.splitlines():
+        if line.startswith("*"):
+            table = line[1:]
+        elif line.startswith(":") and line[1:].startswith(prefixes):
+            chains.append((table, line[1:].split()[0]))
+        elif line.startswith("-A"):
+            _, chain, *words = (word.strip('"') for word in re.findall(r'"[^"]*"|\S+', line))
+            if not chain.startswith(prefixes) and any(word.startswith(prefixes) for word in words):
+                jumps.append((table, [chain, *words]))
+    return chains, jumps
 
 
 def is_shim(process: Path) -> bool:

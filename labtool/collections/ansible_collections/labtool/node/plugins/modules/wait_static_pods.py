@@ -65,10 +65,9 @@ def readiness_error(module: AnsibleModule, pod: dict[str, Any]) -> str:
         return f"crictl: {err.strip()}"
     containers = json.loads(out)["containers"]
     age = (time.time() - written) / module.params["patience"]
-    older = [container for container in containers if int(container["createdAt"]) / 1e9 <= written]
-    if len(older) < len(containers) or (
-        age > KUBELET_REACTION_SECONDS and matches_manifest(module, containers, name)
-    ):
+    was_restarted = any(int(container["createdAt"]) / 1e9 > written for container in containers)
+    kubelet_has_reacted = age > KUBELET_REACTION_SECONDS
+    if was_restarted or (kubelet_has_reacted and matches_manifest(module, containers, name)):
         return health_error(pod["health"], REQUEST_SECONDS * module.params["patience"])
     return f"{name} is not running, or still uses the previous manifest"
 
@@ -82,7 +81,11 @@ def matches_manifest(module: AnsibleModule, containers: list[dict[str, Any]], na
     text = (MANIFESTS / f"{name}.yaml").read_text(encoding="utf-8")
     # Nodes have no YAML parser, so extract the items of the `command:` list by indentation.
     command_block = re.search(r"^  [ -] command:\n((?:    - .+\n)+)", text, re.MULTILINE)
-    command = [line[6:] for line in command_block[1].splitlines()] if command_block else []
+    command = (
+        [line.removeprefix("    - ") for line in command_block[1].splitlines()]
+        if command_block
+        else []
+    )
     image = re.search(r"^    image: (\S+)$", text, re.MULTILINE)
     for container in containers:
         # The `image` field is the resolved digest, so compare the name from the manifest.
@@ -112,6 +115,24 @@ def health_error(url: str, seconds: int) -> str:
     return ""
 
 
+def wait_for(module: AnsibleModule, pod: dict[str, Any], deadline: float) -> bool:
+    """Return whether a pod needed a wait. Fail the module on a crash loop or at the deadline."""
+    name, had_to_wait = pod["name"], False
+    states: dict[str, Any] = {}  # `crash_loops.check` records each component's exits here
+    while reason := readiness_error(module, pod):
+        had_to_wait = True
+        crash_loops.check(module, ["kubelet", name], states)
+        if pod.get("skip_if_failing") and states.get(name, {}).get("failing"):
+            break
+        if time.monotonic() > deadline:
+            module.fail_json(
+                msg=f"timed out waiting for static pod {name}: {reason}",
+                last_log_lines=crash_loops.last_log(name),
+            )
+        time.sleep(POLL_SECONDS * module.params["patience"])
+    return had_to_wait
+
+
 def main() -> None:
     """Wait for each pod in turn."""
     module = AnsibleModule(
@@ -122,23 +143,13 @@ def main() -> None:
         },
         supports_check_mode=True,
     )
+    deadline = time.monotonic() + module.params["timeout"] * module.params["patience"]
+    pods = [] if module.check_mode else module.params["pods"]
     waited = []
-    patience = module.params["patience"]
-    deadline = time.monotonic() + module.params["timeout"] * patience
-    for pod in [] if module.check_mode else module.params["pods"]:
-        states: dict[str, Any] = {}
-        while reason := readiness_error(module, pod):
-            if pod["name"] not in waited:
-                waited.append(pod["name"])
-            crash_loops.check(module, ["kubelet", pod["name"]], states)
-            if pod.get("skip_if_failing") and states.get(pod["name"], {}).get("failing"):
-                break
-            if time.monotonic() > deadline:
-                module.fail_json(
-                    msg=f"timed out waiting for static pod {pod['name']}: {reason}",
-                    last_log_lines=crash_loops.last_log(pod["name"]),
-                )
-            time.sleep(POLL_SECONDS * patience)
+    for pod in pods:
+        had_to_wait = wait_for(module, pod, deadline)
+        if had_to_wait and pod["name"] not in waited:
+            waited.append(pod["name"])
     module.exit_json(changed=False, waited=waited)
 
 

@@ -35,7 +35,9 @@ def memory_file(name: str) -> int:
 def cache_bytecode() -> None:
     """Compile Ansible's module_utils once per session instead of twice per task.
 
-    They arrive as source in a zip file, for which Python has no bytecode cache.
+    They arrive as source in a zip file, for which Python has no bytecode cache. This replaces
+    zipimport's compiler. A child's memory ends with its task, so it appends what it compiles to a
+    shared file, which each later child reads once.
     """
     compile_source = getattr(zipimport, "_compile_source", None)
     if compile_source is None:

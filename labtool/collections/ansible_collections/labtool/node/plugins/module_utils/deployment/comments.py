@@ -27,28 +27,36 @@ def keep_deployed(rows: list[Row], previous: list[Row]) -> list[Row]:
     """Return the rows, with the deployed content wherever only comments differ."""
     entries = {entry["path"]: entry for entry in previous}
 
-    def resolve(row: Row, *, ignore_digest: bool) -> Row | None:
-        """Return the row with its deployed content, or None if the file really changes."""
-        entry = entries.get(row["path"])
-        if entry and entry["sha256"] == records.entry_for(row)["sha256"]:
-            return row
-        deployed = _deployed_content(entry) if entry else None
-        if deployed is None:
-            return None
-        split = bytes.splitlines if row.get("overridden") else code_lines
-        old, new = (
-            [line for line in split(text) if not (ignore_digest and _DIGEST in line)]
-            for text in (deployed, base64.b64decode(row["content"]))
-        )
-        return row | {"content": base64.b64encode(deployed).decode()} if old == new else None
-
     manifests = [row for row in rows if MANIFESTS in Path(row["path"]).parents]
     others = [row for row in rows if MANIFESTS not in Path(row["path"]).parents]
-    resolved = {row["path"]: resolve(row, ignore_digest=False) for row in others}
+    resolved = {row["path"]: _as_deployed(row, entries, ignore_digest=False) for row in others}
     removed = entries.keys() - {row["path"] for row in rows}
+    # A manifest's new digest must restart its pod only if another file really changes.
     same_inputs = all(resolved.values()) and not removed
-    resolved |= {row["path"]: resolve(row, ignore_digest=same_inputs) for row in manifests}
+    resolved |= {
+        row["path"]: _as_deployed(row, entries, ignore_digest=same_inputs) for row in manifests
+    }
     return [resolved[row["path"]] or row for row in rows]
+
+
+def _as_deployed(row: Row, entries: dict[str, Row], *, ignore_digest: bool) -> Row | None:
+    """Return the row with its deployed content, or None if the file really changes."""
+    entry = entries.get(row["path"])
+    if not entry:
+        return None
+    if entry["sha256"] == records.entry_for(row)["sha256"]:
+        return row
+    deployed = _deployed_content(entry)
+    if deployed is None:
+        return None
+
+    def compared_lines(text: bytes) -> list[bytes]:
+        lines = text.splitlines() if row.get("overridden") else code_lines(text)
+        return [line for line in lines if _DIGEST not in line] if ignore_digest else lines
+
+    if compared_lines(deployed) != compared_lines(base64.b64decode(row["content"])):
+        return None
+    return row | {"content": base64.b64encode(deployed).decode()}
 
 
 def _deployed_content(entry: Row) -> bytes | None:

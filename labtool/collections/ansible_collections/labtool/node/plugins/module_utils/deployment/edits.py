@@ -65,15 +65,19 @@ class Edits:
             entry["content"] = row["content"]
         self.entries.append(entry)
         if not old or not Path(path).is_file() or _is_damaged_pem(row):
+            # There is no edit to keep.
             self.rows.append(row)
         elif keep and entry["sha256"] == old["sha256"]:
+            # The rendered content is the same as before, so the edited file is not written.
             entry.update(old)
         elif not is_modified(entry):
+            # The edited file already equals the new content.
             self.lost.discard(path)
             self.rows.append(row)
         elif result := self._arguments.get("merged", {}).get(path):
             self._add_merged(row, entry, result)
         elif keep or path.endswith(ALWAYS_MERGED):
+            # The controller merges it, and runs the module again with the result in `merged`.
             content = base64.b64encode(Path(path).read_bytes()).decode()
             self.unmerged[path] = {"base": old.get("content"), "edited": content}
         else:
@@ -83,6 +87,7 @@ class Edits:
         merged = row | {"content": result["content"]}
         self.rows.append(merged)
         if not self._arguments.get("keep_edits"):
+            # With this digest, labtool.node.unchanged does not ask for another repair.
             entry["accepted"] = entry_for(merged)["sha256"]
         if not result["conflict"]:
             self.lost.discard(row["path"])
