@@ -26,6 +26,7 @@ _PACKAGE = Path(__file__).resolve().parent
 _ASSETS = _PACKAGE / "_assets" if (_PACKAGE / "_assets").is_dir() else _PACKAGE.parent
 # One directory for each built-in add-on.
 ADD_ONS = _PACKAGE / "addons"
+# The directories that replace bundled ones, by asset name. `use_collection` sets them.
 _COLLECTION_ASSETS: dict[str, Path] = {}
 
 
@@ -115,10 +116,11 @@ def control_dir(state: Path) -> Path:
 
     directory = state / "cp"
     digest = hashlib.sha256(str(state).encode()).hexdigest()[:8]
-    for parent in (tempfile.gettempdir(), "/tmp"):  # noqa: S108
-        if len(bytes(directory)) > _CONTROL_DIR_MAX:
-            # Whoever can write to the parent could replace the sockets.
-            directory = private_dir(Path(parent, f"labtool-{os.getuid()}")) / digest
+    for fallback in (tempfile.gettempdir(), "/tmp"):  # noqa: S108
+        if len(bytes(directory)) <= _CONTROL_DIR_MAX:
+            break
+        # Whoever can write to the parent could replace the sockets.
+        directory = private_dir(Path(fallback, f"labtool-{os.getuid()}")) / digest
     return private_dir(directory)
 
 
@@ -172,7 +174,8 @@ def lock_file() -> Path:
 
 def source() -> tuple[Path, str]:
     """Return the directory with the code and assets, and its path below a sys.path entry."""
-    return (_ASSETS, ".") if _PACKAGE.parent == _ASSETS else (_PACKAGE, _PACKAGE.name)
+    is_clone = _PACKAGE.parent == _ASSETS
+    return (_ASSETS, ".") if is_clone else (_PACKAGE, _PACKAGE.name)
 
 
 def use_collection(root: Path) -> None:

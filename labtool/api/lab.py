@@ -46,9 +46,9 @@ class Lab:
         self._topology = topology
         self._provider = provider
         self._console = console
-        self._owned = owned
-        self._faults: dict[str, ExitStack] = {}
-        self._disturbed = False
+        self._owned = owned  # whether the end of a `with` block deletes the lab
+        self._faults: dict[str, ExitStack] = {}  # by node name; closing a stack ends the fault
+        self._disturbed = False  # whether a fault has begun since the lab was last ready
         self._saves: set[str] = set()
 
     @classmethod
@@ -209,6 +209,7 @@ class Lab:
     def _guest_fault(
         self, names: Sequence[str], inject: Callable[[list[Node]], object]
     ) -> ExitStack:
+        """Inject a fault into VMs, and undo it at once if that fails halfway."""
         guest_faults.require_vms(self._topology, self._fault_nodes(names))
         nodes, undo = self._begin_fault(names)
         undo.callback(guest_faults.restore, self._topology, nodes)
@@ -219,7 +220,9 @@ class Lab:
         return undo
 
     def _begin_fault(self, names: Sequence[str]) -> tuple[list[Node], ExitStack]:
-        nodes, undo = self._fault_nodes(names), ExitStack()
+        """Mark nodes as faulty. Return them, and the stack for the steps that end the fault."""
+        nodes = self._fault_nodes(names)
+        undo = ExitStack()
         for node in nodes:
             self._faults[node.name] = undo
             undo.callback(self._faults.pop, node.name)
@@ -237,6 +240,7 @@ class Lab:
         return [node for name, node in known.items() if name in names]
 
     def _end_faults(self) -> None:
+        """End every fault, the latest first, even if ending one of them fails."""
         with ExitStack() as stack:
             for undo in self._faults.values():
                 stack.push(undo)

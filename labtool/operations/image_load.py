@@ -49,7 +49,7 @@ def archive(source: str) -> Iterator[Path]:
             with file.open("wb") as target:
                 _save(source, target)
         with archives.decompressed(file) as plain:
-            archives.named_images(plain, source)
+            archives.named_images(plain, source)  # raises if pods could not refer to the image
             yield plain
 
 
@@ -128,9 +128,9 @@ def missing(topology: Topology, provider: Provider, images: Sequence[str]) -> li
     images_by_node = parallel.each(
         lambda node: _images(topology, provider, node), topology.cluster_nodes
     )
-    on_all_nodes = set(images).intersection(
-        *(set().union(*node_images.values()) for node_images in images_by_node)
-    )
+    on_all_nodes = set(images)
+    for names_by_id in images_by_node:
+        on_all_nodes &= {name for names in names_by_id.values() for name in names}
     return [image for image in images if image not in on_all_nodes]
 
 

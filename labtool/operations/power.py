@@ -74,10 +74,11 @@ def wait_ready(
     `check` is called while something is pending, and can end the wait by raising an error.
     """
     # lightkube takes 0.3 s to import, so only commands that wait load it.
-    from labtool.clients.etcd import alarms, quorum  # noqa: PLC0415
+    from labtool.clients.etcd import alarms  # noqa: PLC0415
     from labtool.clients.kube import readiness  # noqa: PLC0415
 
     if not topology.creates_cluster:
+        # In a blank lab, the user builds the cluster with kubeadm, so there may be none.
         # Wait only after a restart, and only for the nodes that the user has joined.
         if not restarted or not restarted.nodes:
             return
@@ -98,15 +99,23 @@ def wait_ready(
         except CrashLoopError:
             raise  # it quotes the cause
         except WaitTimeoutError:
-            try:
-                quorum.reject_if_lost(topology)
-            except LabtoolError as loss:  # some callers continue after a timeout
-                raise WaitTimeoutError(
-                    loss.what, cause=loss.cause, next_step=loss.next_step
-                ) from loss
+            _explain_timeout_by_quorum_loss(topology)
             raise
         if restarted and restarted.nodes and restarted.pods:
             record_boot(topology, DockerProvider(), restarted.since.timestamp())
         step.update(counted(len(topology.cluster_nodes), "node"))
     for warning in alarms.describe_alarms(topology):
         console.warn(warning)
+
+
+def _explain_timeout_by_quorum_loss(topology: Topology) -> None:
+    """Raise a more specific error if etcd has lost its quorum.
+
+    It is still a WaitTimeoutError, because some callers continue after a timeout.
+    """
+    from labtool.clients.etcd import quorum  # noqa: PLC0415 - slow to import
+
+    try:
+        quorum.reject_if_lost(topology)
+    except LabtoolError as loss:
+        raise WaitTimeoutError(loss.what, cause=loss.cause, next_step=loss.next_step) from loss

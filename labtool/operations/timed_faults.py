@@ -110,7 +110,7 @@ def injected(
 def record_drill(topology: Topology) -> Iterator[None]:
     """Record that a drill is running, so that a later command can detect an interrupted one."""
     operations.record(topology.name, OperationKind.DRILL, "")
-    yield
+    yield  # after an error, the record stays, so that the next command reverts the faults
     operations.finish(topology.name, OperationKind.DRILL)
 
 
@@ -138,7 +138,7 @@ def revert_leftover_faults(topology: Topology, provider: Provider, console: Cons
         return
     lock_holder = operations.lock_holder(topology.name)
     if lock_holder and lock_holder["pid"] != os.getpid():
-        return
+        return  # the drill may still be running
     states = provider.states(topology)
     named = [n for n in topology.vm_nodes if n.name in drill.data.split()]
     if machines := [n for n in named if states[n.name] != "missing"]:
@@ -150,6 +150,7 @@ def revert_leftover_faults(topology: Topology, provider: Provider, console: Cons
         _run, topology, provider, script=_revert_script(UNIT, NETWORK_UNIT, SETTINGS_UNIT)
     )
     with console.step("Revert the faults of an interrupted drill"):
+        # Reverting restarts the members that a fault stopped, and those must start together.
         down = start.stopped_members(topology, provider, running)
         parallel.each(undo, [n for n in running if n not in down])
         start.together(topology, provider, down, undo)

@@ -86,17 +86,23 @@ def change(  # noqa: PLR0913 - the last two are for the user's own add-ons
             current = _remove(current, provider, console, add_on)
         if new:
             current = _install(current, provider, console, new)
+
         count = len(removed) + len(new) + len(remove_own)
         for own in add_own:
             current, is_changed = own_addons.install(current, provider, console, own)
             if is_changed:
                 count += 1
-        is_exam_set = any(set(names).issubset(add) for names in addon_names.presets().values())
-        if is_exam_set and current.lacks_exam_images:
+
+        if _includes_exam_preset(add) and current.lacks_exam_images:
             current = _preload_exam_images(current, provider, console)
             if current.exam_images:
                 count += 1
     return current, count
+
+
+def _includes_exam_preset(names: Collection[str]) -> bool:
+    """Return whether the names include all add-ons of a preset for a certification exam."""
+    return any(set(preset).issubset(names) for preset in addon_names.presets().values())
 
 
 def _require_supported(topology: Topology, add_ons: Sequence[AddOn]) -> None:
@@ -174,6 +180,7 @@ def _install(
         with console.step(f"Install {', '.join(addon.name for addon in batch)}") as step:
             names = {addon.name for addon in batch}
             current = with_addons(current, {*names, *(addon.name for addon in current.addons)})
+            # They count as interrupted until the lab is saved, so that `remove` can clean up.
             _record_interrupted(current, _interrupted(current) | names)
             if REGISTRY in batch:
                 current = local_registry.publish(current)
@@ -219,6 +226,7 @@ def _store_crds(topology: Topology, add_on: AddOn) -> None:
 def _install_programs(
     topology: Topology, provider: Provider, console: Console, add_on: AddOn
 ) -> None:
+    """Install an add-on's binaries and its Debian package on the nodes that lack them."""
     package = f"labtool-{add_on.name}"
     nodes = topology.cluster_nodes
     files = addon_images.ensure_binaries(add_on, console) if add_on.binaries else []

@@ -3,6 +3,7 @@
 Their manifests go straight to kubectl on a node, and never through Ansible or Jinja. kubectl
 uses server-side apply, because the CRDs of many operators are too large for client-side apply.
 A lab stores only a record of each add-on, so it does not depend on the directory afterwards.
+The record lists each object as a reference: `(apiVersion, kind, namespace, name)`.
 `addon_change.change` calls this module under the lab's lock.
 """
 
@@ -75,12 +76,10 @@ def install(
     """
     name = add_on.record.name
     record = add_on.record.model_dump(mode="json")
-    namespace, files = add_on.record.namespace, dict(add_on.files)
-    if namespace != "default":
-        # kubectl applies files in the order of their names, and `!` sorts before letters.
-        files[f"{MANIFESTS}/!namespace.json"] = _as_json([("v1", "Namespace", "", namespace)])
+    files = _files_with_namespace(add_on)
     previous = topology.own_addons.get(name, {})
-    kubectl = partial(_kubectl, topology, provider, namespace)
+    kubectl = partial(_kubectl, topology, provider, add_on.record.namespace)
+    # `kubectl diff` also finds the objects that were edited or deleted in the cluster.
     changed = previous != record or kubectl(files, "diff", *_SERVER_SIDE).code != 0
     if changed:
         image_load.pull(image_load.missing(topology, provider, record["images"]), console)
@@ -98,6 +97,16 @@ def install(
             _wait(topology, provider, name, check.run, step)
         step.update("")
     return topology, changed
+
+
+def _files_with_namespace(add_on: OwnAddOn) -> dict[str, bytes]:
+    """Return an add-on's files, with a manifest that creates its namespace first."""
+    files = dict(add_on.files)
+    namespace = add_on.record.namespace
+    if namespace != "default":
+        # kubectl applies files in the order of their names, and `!` sorts before letters.
+        files[f"{MANIFESTS}/!namespace.json"] = _as_json([("v1", "Namespace", "", namespace)])
+    return files
 
 
 def remove(topology: Topology, provider: Provider, console: Console, name: str) -> Topology:
@@ -134,7 +143,7 @@ def _apply(
             return
         if not _PENDING.search(result.error):
             break
-    # The server's errors name no file.
+    # The server's errors name no file, so apply the files one by one until one fails.
     rejected = (f for f in files if kubectl({f: files[f]}, "apply", *_SERVER_SIDE).code)
     raise LabtoolError(
         f"the API server rejected {next(rejected, 'a manifest')} of add-on {name}",
@@ -178,7 +187,7 @@ def _delete(
     for batch in filter(None, (custom, built_in)):
         files = {f"{MANIFESTS}/objects.json": _as_json(batch)}
         result = _kubectl(topology, provider, "default", files, "delete", *options)
-        lines = result.error.splitlines() or [""]
+        lines = result.error.splitlines() or [""]  # a failure without a message is not harmless
         if result.code and not all(map(_HARMLESS.search, lines)):
             raise LabtoolError(
                 f"the objects of add-on {name} could not be deleted",

@@ -78,7 +78,7 @@ def inspect_node(provider: Provider, store: Store, topology: Topology, node: Nod
     try:
         results = run_probe_jobs(provider, topology, node, probe_jobs(topology, node, watched))
     except LabtoolError as error:
-        return NodeCerts(node.name, str(error).splitlines()[0])
+        return NodeCerts(node.name, error=str(error).splitlines()[0])
     return parse_results(node, topology.components(node), watched, results)
 
 
@@ -137,11 +137,7 @@ def parse_results(
         client, trusted[path] = kubeconfig_certificates(config)
         if client:
             files[path] = client
-    served = {}
-    for job, result in results.items():
-        if job.startswith("served:"):
-            chain = parse_certificates(result.get("certificate", ""))
-            served[int(job.removeprefix("served:"))] = chain[0] if chain else None
+    served = _served_certificates(results)
     start_times = {c.name: results["started"].get(c.process) for c in components}
     # A file has changed if it is newer than the process. A component that is not running has no
     # start time, so it is reported as absent instead.
@@ -156,7 +152,25 @@ def parse_results(
     # Follow the ports that `extra_args` moved from their default numbers.
     port_numbers = {port.default: port.number for c in components for port in c.ports}
     serving = {port_numbers.get(default, default): path for default, path in SERVING_CERTS.items()}
-    return NodeCerts(node.name, "", files, trusted, served, stale, tuple(absent), serving)
+    return NodeCerts(
+        node.name,
+        files=files,
+        trusted=trusted,
+        served=served,
+        stale=stale,
+        absent=tuple(absent),
+        serving_files=serving,
+    )
+
+
+def _served_certificates(results: dict[str, Any]) -> dict[int, x509.Certificate | None]:
+    """Return the leaf certificate that each `served:PORT` job received, by port."""
+    served = {}
+    for job, result in results.items():
+        if job.startswith("served:"):
+            chain = parse_certificates(result.get("certificate", ""))
+            served[int(job.removeprefix("served:"))] = chain[0] if chain else None
+    return served
 
 
 def _mtime(files: dict[str, Any], path: str) -> float:

@@ -100,25 +100,37 @@ def renew_locked(
     # cluster down, and one node may then depend on another being renewed first.
     remains_valid = request.days is None or request.days > 0
     wait_for_ready = remains_valid and readiness.api_servers_ready(topology)
-    task = _Task(provider, topology, store, "certs", wait_for_ready, since, request.days)
+    task = _Task(
+        provider,
+        topology,
+        store,
+        playbook="certs",
+        wait_for_ready=wait_for_ready,
+        since=since,
+        days=request.days,
+    )
     renewed = {name: _renew_on_node(task, name, selected[name], console) for name in selected}
-    if remains_valid:
-        # Add-ons that mount control-plane certificates need a restart, as pods keep the old files.
-        workloads = [
-            c.name for addon in topology.addons if addon.has_keys for c in addon.components
-        ]
-        if interrupted := operations.find(topology.name, OperationKind.MEMBER):
-            # That etcd member's API server cannot become ready until the operation is finished.
-            console.warn(str(interrupted))
-            if workloads:
-                console.warn(
-                    "run the same command again afterwards to reload the certificates in pods"
-                )
-                return renewed
-        else:
-            _wait_and_reload_pods(task, workloads, console)
+    if remains_valid and not _complete_in_cluster(task, console):
+        return renewed  # the record stays, so that the same command resumes
     operations.finish(topology.name, OperationKind.RENEWAL)
     return renewed
+
+
+def _complete_in_cluster(task: _Task, console: Console) -> bool:
+    """Make pods use the new certificates. Return False if that has to be postponed."""
+    # Add-ons that mount control-plane certificates need a restart, as pods keep the old files.
+    add_ons = [add_on for add_on in task.topology.addons if add_on.has_keys]
+    workloads = [component.name for add_on in add_ons for component in add_on.components]
+    replacement = operations.find(task.topology.name, OperationKind.MEMBER)
+    if not replacement:
+        _wait_and_reload_pods(task, workloads, console)
+        return True
+    # That etcd member's API server cannot become ready until its replacement is finished.
+    console.warn(str(replacement))
+    if workloads:
+        console.warn("run the same command again afterwards to reload the certificates in pods")
+        return False
+    return True
 
 
 def _wait_and_reload_pods(task: _Task, workloads: list[str], console: Console) -> None:

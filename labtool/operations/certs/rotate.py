@@ -70,18 +70,12 @@ def rotate(topology: Topology, provider: Provider, console: Console, name: str) 
         if name != "etcd":
             alarms.require_writes(topology, "rotating this CA")
         while rotation:
+            staged_store = store.set_rotation(rotation)
             step = InstallStep(
-                provider, topology, store.set_rotation(rotation), "rotation", wait_for_ready=True
+                provider, topology, staged_store, playbook="rotation", wait_for_ready=True
             )
-            inventory.write(topology, lab.state(topology))
-            title = _STAGE_TITLES[rotation.stage]
-            # Load balancers have a CA bundle but no leaf certificates.
-            balancers = () if rotation.stage is Stage.LEAVES else topology.balancers
-            for node in [*balancers, *restart_order(topology)]:
-                with console.step(f"{node.name}: {title}") as progress:
-                    restarted = install_on_node(step, node, progress.update)
-                    progress.update(f"restarted {', '.join(restarted)}" if restarted else "")
-            stale_pods = _update_cluster(step, rotation, console) or stale_pods
+            _update_nodes(step, rotation.stage, console)
+            stale_pods += _update_cluster(step, rotation, console)
             next_stage = rotation.next_stage()
             rotation = replace(rotation, stage=next_stage) if next_stage else None
         store.set_rotation(None)
@@ -106,7 +100,7 @@ def _resume_or_start(topology: Topology, store: Store, name: str) -> Rotation:
     # from now on. Do this when resuming too, because workers may have been added in the meantime.
     if "ca" in requested:
         for node in topology.workers:
-            store.leaf(node.name, identity_leaves(node.name)["kubelet.conf"])
+            store.leaf(node.name, identity_leaves(node.name)["kubelet.conf"])  # issues it if absent
     return store.rotation or Rotation(requested, Stage.TRUST, time.time())
 
 
@@ -118,6 +112,18 @@ def _require_ready(topology: Topology, provider: Provider) -> None:
             f"cannot rotate a CA: an API server in lab {topology.name} is not ready",
             next_step=f"labtool verify {topology.name}; labtool certs show {topology.name}",
         )
+
+
+def _update_nodes(step: InstallStep, stage: Stage, console: Console) -> None:
+    """Install the files of a stage on one node after another."""
+    topology = step.topology
+    inventory.write(topology, lab.state(topology))
+    # Load balancers have a CA bundle but no leaf certificates.
+    balancers = () if stage is Stage.LEAVES else topology.balancers
+    for node in [*balancers, *restart_order(topology)]:
+        with console.step(f"{node.name}: {_STAGE_TITLES[stage]}") as progress:
+            restarted = install_on_node(step, node, progress.update)
+            progress.update(f"restarted {', '.join(restarted)}" if restarted else "")
 
 
 def _update_cluster(step: InstallStep, rotation: Rotation, console: Console) -> list[str]:

@@ -50,18 +50,27 @@ def find(topology: Topology | None = None) -> Binaries:
     """
     release = topology.versions if topology else versions.RELEASES[versions.DEFAULT]
     # labtool's own builds, in its artifact cache.
-    built = [artifacts.tool_path(release, "etcd", name) for name in ("etcd", "etcdutl")]
-    on_path = [Path(p) for p in map(shutil.which, ("etcd", "etcdutl")) if p]
+    built = Binaries(
+        etcd=artifacts.tool_path(release, "etcd", "etcd"),
+        etcdutl=artifacts.tool_path(release, "etcd", "etcdutl"),
+    )
+    on_path = _find_on_path()
     preference = (built, on_path) if topology else (on_path, built)
-    for pair in preference:
-        # etcd and etcdutl
-        if len(pair) == 2 and all(path.exists() for path in pair):  # noqa: PLR2004
-            return Binaries(pair[0], pair[1], on_path=pair is on_path)
+    for binaries in preference:
+        if binaries and binaries.etcd.exists() and binaries.etcdutl.exists():
+            return binaries
     alternative = "" if in_controller() else ", or add them to PATH"
     raise LabtoolError(
         "etcd and etcdutl were not found in PATH or in the artifact cache",
         next_step=f"run labtool artifacts build{alternative}",
     )
+
+
+def _find_on_path() -> Binaries | None:
+    etcd, etcdutl = shutil.which("etcd"), shutil.which("etcdutl")
+    if etcd and etcdutl:
+        return Binaries(Path(etcd), Path(etcdutl), on_path=True)
+    return None
 
 
 def beside(etcd: Path) -> Binaries:
@@ -84,7 +93,8 @@ def all_servers() -> list[Path]:
     cached = (
         artifacts.tool_path(release, "etcd", "etcd") for release in versions.RELEASES.values()
     )
-    paths = [*map(Path, filter(None, [shutil.which("etcd")])), *cached]
+    on_path = shutil.which("etcd")
+    paths = [Path(on_path), *cached] if on_path else list(cached)
     return [path for path in dict.fromkeys(paths) if path.exists()]
 
 

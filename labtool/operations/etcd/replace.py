@@ -51,6 +51,7 @@ def replace(topology: Topology, work: ChangeContext, name: str, *, keep: bool = 
         operations.record(current.name, OperationKind.MEMBER, {"member": name, "keep": keep})
         etcd = Etcd(work.provider, current, exclude=name)
         has_data = retire.has_data(work.provider, current, node)
+        # A learner with data is already the new member, which an interrupted run has added.
         if join_state(etcd.find_member(node), data=has_data) is not JoinState.LEARNER:
             with work.console.step(f"Remove etcd member {name}"):
                 remove_member(work, current, node, etcd, keep=keep)
@@ -99,7 +100,7 @@ def remove_member(
     """
     names = [n.name for n in topology.etcd_members]
     # In a two-member cluster, the removal needs both members to be running.
-    stop_first = voter_change.can_stop_first(names, names, node.name)
+    stop_first = voter_change.can_stop_first(names, names, node.name)  # as if all respond
     retire.stop_components(work.provider, topology, node, member=stop_first)
     if member := etcd.find_member(node):
         etcd.remove(member)

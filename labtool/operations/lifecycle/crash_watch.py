@@ -1,6 +1,15 @@
 """Ends the waits of `create` as soon as a component on any node keeps exiting.
 
 The collection's `crash_loops.py` decides what counts as a crash loop. This module runs it on nodes.
+For each component, it returns a *state* with these keys:
+
+    looping            whether it is in a crash loop; `log` then has its last lines
+    failing            whether it has exited with a permanent error
+    exits, restarts    its history; the script keeps none, so `exits` is passed to the next call
+    start_age          the seconds since it started
+    configuration_age  the seconds since its configuration changed
+
+This module adds `reconfigured`: whether that change happened during this command.
 """
 
 from __future__ import annotations
@@ -132,7 +141,7 @@ class CrashWatch:
             for node, states in self._states.items():
                 state = states.get(component, {})
                 if "looping" not in state:
-                    continue
+                    continue  # it was not observed
                 # The DaemonSet may be about to replace an older kube-proxy pod.
                 if component != "kube-proxy" or state["reconfigured"]:
                     yield component, node, state

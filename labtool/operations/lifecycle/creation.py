@@ -50,6 +50,7 @@ def create(spec: LabSpec, console: Console, *, nodes_only: bool = False) -> Crea
     with operations.lock(spec.lab_name, ALLOWED):
         spec = free_ports.assign(spec)
         addons = requested_addons(spec, nodes_only=nodes_only)
+        # Retry only if Docker rejects the API port that was chosen for a new lab.
         for attempts_left in reversed(range(_PORT_ATTEMPTS)):
             topology, new, provider = resolve(spec, console)
             run = Run(topology, provider, console, new=new, addons=addons)

@@ -92,11 +92,7 @@ def describe(spec: LabSpec, *, nodes_only: bool = False, restricted: bool = Fals
             ssh.require_same_hosts(existing, {host.machine: () for host in inventory})
     elif inventory:
         topology = _plan_hosts(spec, inventory)
-        notes = ["Names and addresses that the inventory does not set are read from the hosts."]
-        if hosts.needs_node_proxy(inventory):
-            notes.append(
-                "Without a load balancer, each node would run HAProxy as its API endpoint."
-            )
+        notes = _notes_for_hosts(inventory)
     else:
         topology = _plan_containers(spec, list(known.values()))
         notes = ["The addresses differ if a Docker network already uses this subnet."]
@@ -104,10 +100,7 @@ def describe(spec: LabSpec, *, nodes_only: bool = False, restricted: bool = Fals
         notes.append(f"Whether Kubernetes {spec.release} can be downloaded was not checked.")
     requested = creation.requested_addons(spec, nodes_only=nodes_only)
     request = Request(topology, new=not existing, addons=requested)
-    addons = topology.addon_names
-    if requested is not None:
-        own = (add_on.record.name for add_on in addon_directory.read_all(requested))
-        addons = (*(name for name in requested if name in ADD_ONS), *own)
+    addons = topology.addon_names if requested is None else _addon_names(requested)
     locked_steps, follow_up = sequences.for_create(nodes_only=nodes_only)
     return DryRun(
         name=topology.name,
@@ -126,6 +119,20 @@ def describe(spec: LabSpec, *, nodes_only: bool = False, restricted: bool = Fals
         steps=sequences.names((*locked_steps, *follow_up), request),
         notes=(*lab_hosts.warnings, *notes),
     )
+
+
+def _notes_for_hosts(inventory: Sequence[hosts.RemoteHost]) -> list[str]:
+    notes = ["Names and addresses that the inventory does not set are read from the hosts."]
+    if hosts.needs_node_proxy(inventory):
+        notes.append("Without a load balancer, each node would run HAProxy as its API endpoint.")
+    return notes
+
+
+def _addon_names(entries: Sequence[str]) -> tuple[str, ...]:
+    """Resolve the entries of `addons`, each a built-in add-on or a directory, to names."""
+    built_in = [entry for entry in entries if entry in ADD_ONS]
+    own = [add_on.record.name for add_on in addon_directory.read_all(entries)]
+    return (*built_in, *own)
 
 
 def _plan_update(spec: LabSpec, existing: Topology) -> tuple[Topology, list[str]]:
@@ -161,6 +168,7 @@ def _plan_hosts(spec: LabSpec, inventory: Sequence[hosts.RemoteHost]) -> Topolog
         )
         for h in inventory
     )
+    # The planned nodes are replaced below, so one is enough.
     smallest = spec.model_copy(update={"topology": "1-node", "name": spec.lab_name})
     topology = planning.plan(smallest, _UNKNOWN_HOST, used_subnets=(), api_port=0)
     return replace(topology, nodes=nodes, spec={**topology.spec, "topology": spec.topology})

@@ -101,7 +101,12 @@ class _Migration:
     def run(self) -> set[str]:
         """Recreate the containers that can be recreated now, and return their nodes' names.
 
-        Nodes that serve no traffic are recreated together, and the rest one at a time.
+        Nodes that serve no traffic are recreated together, and the rest one at a time. A node is
+        recreated if it is in one of three sets:
+
+            changed    its ports or mounts differ from the requested ones
+            outdated   its container has older host isolation settings
+            backed_up  an interrupted migration has yet to restore its files
         """
         provider, old_topology = self.provider, journal.with_pending_nodes(self.stored)
         current = provider.host_access(old_topology)
@@ -202,7 +207,9 @@ class _Migration:
             is_redundant = node in target.masters and len(target.masters) > 1
             if was_ready and is_redundant:
                 retire.stop_components(provider, target, node, member=node in target.etcd_members)
-            self._recreate(target, [node], {}, "Recreate a node with changed ports or mounts")
+            self._recreate(
+                target, [node], backed_up={}, title="Recreate a node with changed ports or mounts"
+            )
             restarted = power.power_on(target, [node], provider, console)
             if was_ready and node in self.topology.nodes:
                 self._wait_ready(restarted)
@@ -243,12 +250,12 @@ class _Migration:
                     step.update(node.name)
                     record = paths.private_dir(self._directory) / f"{node.name}.json"
                     if node.name not in backed_up:
-                        _back_up(
-                            paused, node, images[node.name], provider.instance(node)[0], record
-                        )
+                        old_container, _ = provider.instance(node)
+                        _back_up(paused, node, images[node.name], old_container, record)
                     try:
                         provider.recreate(target, node, images[node.name])
-                        _restore(paused, node, provider.instance(node)[0], record)
+                        new_container, _ = provider.instance(node)
+                        _restore(paused, node, new_container, record)
                     except ProviderError as error:
                         error.next_step = (
                             "fix the cause, or correct ports and mounts, then run labtool create "
@@ -278,20 +285,27 @@ def _current_backups(
     for record in sorted(directory.glob("*.json")):
         name, data = record.stem, json.loads(record.read_bytes())
         state = provider.states(topology).get(name)
-        stale = state is None or name in outdated
-        if not stale and state != "missing":
-            container, started = provider.instance(topology.node(name))
-            # The original container may have run since the backup. Or another command, such as
-            # `node replace` or `load`, may have created this one.
-            stale = container == data.get("original") or (
-                started and data.get("container", container) != container
-            )
-        if stale:
+        if state is None or name in outdated:
+            is_stale = True  # the node has left the lab, or still has its old container
+        elif state == "missing":
+            is_stale = False  # the backup is the only copy
+        else:
+            is_stale = _is_superseded(data, provider, topology.node(name))
+        if is_stale:
             record.unlink()
             record.with_suffix(".tar").unlink(missing_ok=True)
         else:
             images[name] = data["image"]
     return images
+
+
+def _is_superseded(backup: Mapping[str, object], provider: DockerProvider, node: Node) -> bool:
+    """Return whether a node's container may have newer files than its backup."""
+    container, has_started = provider.instance(node)
+    if container == backup.get("original"):
+        return True  # it may have run since the backup
+    # Another command, such as `node replace` or `load`, may have created this container.
+    return has_started and backup.get("container", container) != container
 
 
 def _back_up(paused: PausedNodes, node: Node, image: str, container: str, record: Path) -> None:

@@ -91,22 +91,28 @@ def replace_lost_members(
     removed = provider.removed(topology)
     replacement = operations.find(topology.name, OperationKind.MEMBER)
     if replacement and [*lost] == [replacement.data["member"]] and not removed.nodes:
-        console.warn(str(replacement))
+        console.warn(str(replacement))  # resuming `labtool etcd replace` is enough
         return
     from labtool.clients.kube.drain import DrainOptions  # noqa: PLC0415 - slow to import
     from labtool.operations.nodes import change, remove  # noqa: PLC0415 - slow to import
 
+    with_volumes = [member for member in lost if member not in removed.without_volumes]
+    if len(lost) > 1 or with_volumes:
+        raise _manual_replacement_error(topology, lost, with_volumes)
+    (member,) = lost
+    options = DrainOptions(f"labtool node replace {topology.name} {member} --yes")
+    remove.replace(topology, change.ChangeContext(provider, console), member, options)
+
+
+def _manual_replacement_error(
+    topology: Topology, lost: Sequence[str], with_volumes: Sequence[str]
+) -> LabtoolError:
+    """Advise removing all lost members but one, replacing that one, and adding the others again."""
     name = topology.name
     first, *other_lost = lost
-    with_volumes = [member for member in lost if member not in removed.without_volumes]
     yes_option = "" if with_volumes else " --yes"
-    command = f"labtool node replace {name} {first}{yes_option}"
-    if not other_lost and not with_volumes:
-        context = change.ChangeContext(provider, console)
-        remove.replace(topology, context, first, DrainOptions(command))
-        return
     steps = [f"labtool node remove {name} {other}{yes_option}" for other in other_lost]
-    steps.append(command)
+    steps.append(f"labtool node replace {name} {first}{yes_option}")
     if other_lost:
         role = topology.node(first).role
         steps.append(f"labtool node add {name} {role} --count {len(other_lost)}")
@@ -116,7 +122,7 @@ def replace_lost_members(
             f"the volumes of {', '.join(with_volumes)} still contain pod data; "
             "the command below removes them"
         )
-    raise LabtoolError(
+    return LabtoolError(
         f"lab {name} is running without {', '.join(lost)}: etcd data is missing or incomplete",
         cause=cause,
         next_step="; ".join(steps),

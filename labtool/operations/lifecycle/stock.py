@@ -51,7 +51,8 @@ def wait_until_usable(
 
 def _pending_objects(topology: Topology, provider: Provider) -> str:
     # Admission rejects pods until their namespace has this service account.
-    if kubectl(topology, provider, "get", "serviceaccount", "default")[0]:
+    exit_code, _ = kubectl(topology, provider, "get", "serviceaccount", "default")
+    if exit_code:
         return "the default service account"
     pods = [
         f"pod/{component.name}-{node.name}"
@@ -60,7 +61,8 @@ def _pending_objects(topology: Topology, provider: Provider) -> str:
         if component.runs_as is RunsAs.STATIC_POD
     ]
     wait = ("wait", "--namespace=kube-system", "--for=condition=Ready", "--timeout=0")
-    return "the control-plane pods" if kubectl(topology, provider, *wait, *pods)[0] else ""
+    exit_code, _ = kubectl(topology, provider, *wait, *pods)
+    return "the control-plane pods" if exit_code else ""
 
 
 def _pending_dns(topology: Topology, provider: Provider) -> str:

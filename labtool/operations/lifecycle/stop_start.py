@@ -56,17 +56,7 @@ def start(topology: Topology, provider: Provider, console: Console, *, wait: boo
         migrate_nodes.migrate(topology, provider, console)
         missing = provider.removed(topology)
         if not missing and not operations.find(topology.name, OperationKind.REBUILD):
-            _, restarted = start_stopped_nodes(topology, provider, console)
-            if replacement := operations.find(topology.name, OperationKind.MEMBER):
-                # That node's API server cannot become ready until its etcd member is replaced.
-                console.warn(str(replacement))
-                return
-            local_registry.restore(topology, console)
-            if wait:
-                if not restarted.nodes:
-                    _warn_of_quorum_loss(topology, console)
-                power.wait_ready(topology, console, restarted)
-                name_servers.sync(topology, console)
+            _start_existing_nodes(topology, provider, console, wait=wait)
             return
         removed.require_data(topology, missing)
         if missing:
@@ -75,7 +65,24 @@ def start(topology: Topology, provider: Provider, console: Console, *, wait: boo
             topology = rebuild.complete_upgrade(topology, missing, upgrade)
         run = Run(topology, provider, console)
         sequences.execute(sequences.REBUILD, run)
-    sequences.execute(sequences.FOLLOW_UP, run)
+    sequences.execute(sequences.FOLLOW_UP, run)  # these steps take the lock themselves
+
+
+def _start_existing_nodes(
+    topology: Topology, provider: Provider, console: Console, *, wait: bool
+) -> None:
+    _, restarted = start_stopped_nodes(topology, provider, console)
+    if replacement := operations.find(topology.name, OperationKind.MEMBER):
+        # That node's API server cannot become ready until its etcd member is replaced.
+        console.warn(str(replacement))
+        return
+    local_registry.restore(topology, console)
+    if not wait:
+        return
+    if not restarted.nodes:
+        _warn_of_quorum_loss(topology, console)
+    power.wait_ready(topology, console, restarted)
+    name_servers.sync(topology, console)
 
 
 def _warn_of_quorum_loss(topology: Topology, console: Console) -> None:

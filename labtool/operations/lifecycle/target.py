@@ -42,14 +42,11 @@ def resolve(spec: LabSpec, console: Console) -> tuple[Topology, bool, Provider]:
         return _resolve_over_ssh(spec, console)
     daemon = engine.require_supported()
     provider = DockerProvider()
-    rename_hint = (
-        f"choose another name: {console.command_line('--name', owners.suggest_name(spec.lab_name))}"
-    )
-    providers.reject_other_users_lab(spec.lab_name, provider, rename_hint)
+    _reject_other_users_lab(spec.lab_name, provider, console)
     known = {t.name: t for t in (*lab.known(), *provider.labs())}
     existing = known.pop(spec.lab_name, None)
     if existing and _is_reserved_only(existing, provider):
-        provider.delete(existing.name)
+        provider.delete(existing.name)  # it has no data, so plan it again as a new lab
     has_resources = spec.lab_name in provider.names()
     if existing is not None and (has_resources or existing.over_ssh):
         updated = apply_changes(spec, lab.current(existing), console, existing.versions.kubernetes)
@@ -59,15 +56,33 @@ def resolve(spec: LabSpec, console: Console) -> tuple[Topology, bool, Provider]:
             f"lab {spec.lab_name} still has volumes, but its state directory and keys are missing",
             next_step=f"labtool delete {spec.lab_name}, or choose another --name",
         )
+    topology = _plan_new_lab(spec, provider, console, other_labs=known.values(), mtu=daemon.mtu)
+    return topology, True, provider
+
+
+def _reject_other_users_lab(name: str, provider: DockerProvider, console: Console) -> None:
+    command = console.command_line("--name", owners.suggest_name(name))
+    providers.reject_other_users_lab(name, provider, f"choose another name: {command}")
+
+
+def _plan_new_lab(
+    spec: LabSpec,
+    provider: DockerProvider,
+    console: Console,
+    *,
+    other_labs: Iterable[Topology],
+    mtu: int,
+) -> Topology:
+    """Plan a container lab on a free subnet and port, check the host, and reserve the network."""
     facts = host_facts.gather()
     spec = vm_sizes.with_patience(proxy_mode.choose(spec, console))
     port = spec.api_port or host_ports.choose(port.host_port for port in spec.ports)
     versions = patch_releases.select(spec.kubernetes, console)
     with lab.planning_lock():
         # Another user may have created the same lab while this process waited for the lock.
-        providers.reject_other_users_lab(spec.lab_name, provider, rename_hint)
+        _reject_other_users_lab(spec.lab_name, provider, console)
         # A lab keeps its subnet even if its Docker network was removed.
-        used = (*provider.used_subnets(), *(t.subnet for t in known.values() if t.shares_host))
+        used = (*provider.used_subnets(), *(t.subnet for t in other_labs if t.shares_host))
         saved = saved_subnets(except_lab=spec.lab_name)
         topology = plan(
             spec,
@@ -77,10 +92,10 @@ def resolve(spec: LabSpec, console: Console) -> tuple[Topology, bool, Provider]:
             api_port=port,
             outside_vm=host_address.outside_vm(),
         )
-        topology = replace(with_versions(topology, versions), mtu=daemon.mtu)
+        topology = replace(with_versions(topology, versions), mtu=mtu)
         check_host(topology, console)
         _reserve(topology, provider)
-    return topology, True, provider
+    return topology
 
 
 def saved_subnets(*, except_lab: str) -> set[str]:
@@ -260,6 +275,8 @@ def _satisfied_fields(spec: LabSpec, existing: Topology, stored: dict[str, Any])
     wanted = replace(existing, spec=values | {"topology": stored["topology"]})
     # The actual node counts differ from the topology name after `labtool node add` or `remove`.
     counts = (len(existing.masters), len(existing.workers), len(existing.etcd_nodes))
+    same_subnet = spec.network.nodes in {networks.AUTO, existing.subnet}
+    without_subnet = {"nodes": ""}
     satisfied = {
         "name": spec.lab_name == existing.name,
         "topology": parse_topology(spec.topology) in {parse_topology(stored["topology"]), counts},
@@ -267,8 +284,8 @@ def _satisfied_fields(spec: LabSpec, existing: Topology, stored: dict[str, Any])
         "patience": bool(existing.vm_nodes) and "patience" not in spec.model_fields_set,
         "limits": "limits" in stored and "limits" not in spec.model_fields_set,
         "api_port": spec.api_port in {0, existing.api_port},
-        "network": spec.network.nodes in {networks.AUTO, existing.subnet}
-        and values["network"] | {"nodes": ""} == stored["network"] | {"nodes": ""},
+        "network": same_subnet
+        and values["network"] | without_subnet == stored["network"] | without_subnet,
         "ports": _unordered(wanted.published_ports) == _unordered(existing.published_ports),
         "mounts": _mounts_by_node(wanted) == _mounts_by_node(existing),
     }

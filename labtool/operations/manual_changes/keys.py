@@ -41,9 +41,10 @@ def probe_control_plane(
             console.warn(f"{error.what}; keys that exist only there were not saved")
             return {}
 
-    return dict(
-        item for reports in parallel.each(run, topology.masters) for item in reports.items()
-    )
+    reports: dict[Node, Report] = {}
+    for report_of_node in parallel.each(run, topology.masters):
+        reports |= report_of_node
+    return reports
 
 
 def collect(
@@ -88,8 +89,8 @@ def read_encryption_configs(reports: dict[Node, Report]) -> encryption.OnNodes:
         for file in report["encryption"]
     ]
     return encryption.OnNodes(
-        tuple(config for file, config in configs if not file["deployed"]),
-        tuple(config for file, config in configs if file["active"]),
+        added=tuple(config for file, config in configs if not file["deployed"]),
+        active=tuple(config for file, config in configs if file["active"]),
     )
 
 
@@ -133,7 +134,7 @@ def _renewed_pair(
         return Pair(
             base64.b64decode(certificate_file["current"]), base64.b64decode(certificate_file["key"])
         )
-    with suppress(LookupError, TypeError, ValueError):
+    with suppress(LookupError, TypeError, ValueError):  # no such kubeconfig, or an invalid one
         (config,) = merge.documents(
             base64.b64decode(edited_files[f"/etc/kubernetes/{name}"]["current"])
         )

@@ -32,7 +32,8 @@ def rejoin(topology: Topology, context: ChangeContext, scan: Scan) -> Topology:
     joining = []
     for node in topology.etcd_members:
         membership = changes.get((node.name, "member"))
-        if (node.name, ETCD_DATA) in changes or membership == "learner":
+        has_lost_data = (node.name, ETCD_DATA) in changes
+        if has_lost_data or membership == "learner":
             joining.append(node)
         elif membership == "missing" and node in scan.reports:
             raise LabtoolError(
@@ -46,16 +47,21 @@ def rejoin(topology: Topology, context: ChangeContext, scan: Scan) -> Topology:
     for node in joining:
         with context.console.step(f"Reset etcd member {node.name}"):
             remove_member(context, topology, node, etcd, keep=True)
-    while joining:
-        node = joining.pop(0)
-        node = with_current_initial_cluster(_without(topology, joining), node).node(node.name)
-        nodes = tuple(node if other.name == node.name else other for other in topology.nodes)
-        topology = replace(topology, nodes=nodes)
+    for index, member in enumerate(joining):
+        topology = _with_initial_cluster(topology, member, joining_later=joining[index + 1 :])
+        node = topology.node(member.name)
         lab.save(topology)
         etcd.add_learner(node)
         run_playbook(context, "join", topology, [node])
         promote(context, etcd, topology, node)
     return topology
+
+
+def _with_initial_cluster(topology: Topology, node: Node, joining_later: list[Node]) -> Topology:
+    """Set a node's --initial-cluster to the members that etcd lists at the time that it joins."""
+    updated = with_current_initial_cluster(_without(topology, joining_later), node).node(node.name)
+    nodes = tuple(updated if other.name == node.name else other for other in topology.nodes)
+    return replace(topology, nodes=nodes)
 
 
 def _without(topology: Topology, nodes: list[Node]) -> Topology:
@@ -74,7 +80,7 @@ def _remaining_members(topology: Topology, context: ChangeContext, joining: list
             f"labtool load {topology.name}",
         )
     for _ in poll(ELECTION_SECONDS * topology.patience, every=1):
-        with suppress(LabtoolError):
+        with suppress(LabtoolError):  # they may still be electing a leader
             if remaining_peers <= {member.peer for member in etcd.members()}:
                 return etcd
     raise LabtoolError(

@@ -72,7 +72,7 @@ class Signers:
         """Keep each valid key in an edited sa.pub, so that the tokens that it verifies work."""
         for pem in _PUBLIC_KEY.findall(b"".join(self._contents(f"{_SA}.pub").values())):
             with suppress(ValueError, UnsupportedAlgorithm):
-                load_pem_public_key(pem)
+                load_pem_public_key(pem)  # raises for an invalid key, which is then skipped
                 self._store.adopt(self._store.secrets["encryption_key"], pem + b"\n")
 
     def _replaced_ca(self, name: str, *, repair: bool) -> Pair | None:
@@ -80,12 +80,16 @@ class Signers:
         base, lab_ca = _CAS[name], self._store.authority(name)
         files = self._contents(f"{base}.crt")
         keys = self._contents(f"{base}.crt", "key")
-        pairs = {node: Pair(files[node], keys[node]) for node in files}
-        # Ignore invalid pairs, for which `_signer` returns None, and copies of the lab's own CA.
-        known = [None, *_certificates(lab_ca.certificate)]
-        pairs = {node: pair for node, pair in pairs.items() if _signer(pair) not in known}
+        lab_certificates = _certificates(lab_ca.certificate)
+        pairs = {}
+        for node, certificate in files.items():
+            candidate = Pair(certificate, keys[node])
+            signer = _signer(candidate)
+            if signer is not None and signer not in lab_certificates:
+                pairs[node] = candidate
         if not pairs:
             return None
+        # All nodes must agree, so any replacement can serve as the reference.
         pair = next(iter(pairs.values()))
         bundle = _certificates(pair.certificate)
         same = {node for node in files if _certificates(files[node]) == bundle}

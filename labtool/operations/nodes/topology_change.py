@@ -1,6 +1,9 @@
 """Computes the `Topology` (a lab's node list and settings) after a node is added or removed.
 
 It also rejects changes that the lab cannot support. Nothing here touches the running lab.
+
+Every node has a *default name*, such as `w2`, whose number determines its address. The mapping
+`custom` gives some default names another name, as in `{"w2": "gpu"}`.
 """
 
 from __future__ import annotations
@@ -50,7 +53,8 @@ def next_nodes(topology: Topology, role: Role, count: int, names: Sequence[str] 
             f"lab {topology.name} has room for {room} more: the limits are "
             f"{limit} {role.value} nodes and {NODES_MAX} nodes in total"
         )
-    custom, nodes = topology.node_names, []
+    custom = topology.node_names
+    nodes = []
     # The original nodes keep their names, so that the lab still matches its lab.yaml.
     original = node_names.defaults(parse_topology(topology.spec["topology"]))
     for name in names or [""] * count:
@@ -79,6 +83,7 @@ def _default_name_for(
     for default in free:
         if node_names.resolve(custom, default) == name:
             return default
+    # No free address is reserved for this name, so take one that is reserved for none.
     taken = [*custom.values(), *(n.name for n in topology.nodes)]
     if error := node_names.name_error(name, topology.name, taken):
         raise UsageError(error, next_step="choose another name, or omit --name")

@@ -81,7 +81,7 @@ class Restart:
         selected = [c for c in self.topology.components(self.node) if c.name in names]
         first = [c for c in selected if c.name in {"etcd", "kube-apiserver"}]
         rest = [c for c in selected if c not in first]
-        if self.wait_for_ready and first and first[-1].name == "etcd":
+        if self.wait_for_ready and any(component.name == "etcd" for component in first):
             report("transferring etcd leadership")
             leader.transfer_leadership(self.provider, self.topology, self.node)
         for group in (first, rest):
@@ -167,7 +167,8 @@ def remove_script(*names: str) -> str:
 def wait_for_balancers(provider: Provider, topology: Topology, node: Node) -> None:
     """Wait until every load balancer routes requests to this control-plane node again."""
     pending = list(topology.api_proxies)
-    for _ in poll(seconds := READY_SECONDS * topology.patience, every=_POLL_SECONDS):
+    seconds = READY_SECONDS * topology.patience
+    for _ in poll(seconds, every=_POLL_SECONDS):
         jobs = {"stats": web(topology.proxy_statistics, limit=100_000)}
         pending = [
             b

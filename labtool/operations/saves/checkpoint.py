@@ -2,6 +2,10 @@
 
 This *checkpoint* is what a quick reset returns to. A save alone would not do: it has neither the
 processes, mounts and firewall rules, nor API objects that can be read without starting etcd.
+
+A save calls `prepare` before it pauses the nodes, and `confirm` afterwards. A full load, which
+recreates the nodes, calls `renew`. These three suppress errors, because a missing checkpoint only
+makes the next reset a full load. A quick reset calls `connect` and `read`.
 """
 
 from __future__ import annotations
@@ -224,9 +228,10 @@ def unexpected(previous: Checkpoint | None, new: Checkpoint) -> list[str]:
     keys = [*changes.deleted, *changes.edited, *_changed_custom_resources(previous, new)]
     keys = [key for key in keys if not _RENEWED.match(key)]
     keys += [key for key in changes.added if resource(key) != "events"]
-    names = {name for name, _ in previous.contents.items() ^ new.contents.items()}
-    known = {_GENERATED.sub("", name) for name in previous.unproven}
-    return [name for name in sorted(names.union(keys)) if _GENERATED.sub("", name) not in known]
+    changed_contents = {name for name, _ in previous.contents.items() ^ new.contents.items()}
+    differing = sorted(changed_contents.union(keys))
+    unproven_before = {_GENERATED.sub("", name) for name in previous.unproven}
+    return [name for name in differing if _GENERATED.sub("", name) not in unproven_before]
 
 
 def is_current(topology: Topology, provider: Provider, save: Save) -> bool:
@@ -327,6 +332,7 @@ def _wait_for_mirror_pods(connection: Connection, report: Callable[[str], None])
 
 
 def _observe_settled(connection: Connection, pod_seconds: float) -> Checkpoint:
+    """Give the pods up to `pod_seconds` to become ready, then record the lab either way."""
     for _ in poll(pod_seconds, every=0.5):
         pods = _scheduled_pods(connection)
         if all(is_true(pod, "Ready") or pod["status"]["phase"] in TERMINAL_PHASES for pod in pods):

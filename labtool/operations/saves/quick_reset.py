@@ -39,8 +39,25 @@ def reset(connection: Connection, checkpoint: Checkpoint, report: Callable[[str]
     Raises:
         LabtoolError: something cannot be reverted or checked, so the lab needs a full load.
     """
-    saved = checkpoint.objects
     report("objects")
+    before_revert, changes = _revert_objects(connection, checkpoint)
+
+    report("nodes")
+    restarts = connection.on_nodes(node_revert.revert, _requests(checkpoint, changes))
+    current = stored_objects.read(connection.etcd, before_revert)
+    stale_leases = list(_stale_leases(checkpoint, current, restarts))
+    stored_objects.write(connection.etcd, values={}, deleted=stale_leases)
+
+    comparison = _Comparison(
+        connection, checkpoint, reverted_at=current.revision, objects=current, restarts=restarts
+    )
+    comparison.wait(report)
+    _restore_kubelet_log_levels(connection, restarts)
+
+
+def _revert_objects(connection: Connection, checkpoint: Checkpoint) -> tuple[Objects, Changes]:
+    """Write the saved objects to etcd. Return what it held before, and how that differed."""
+    saved = checkpoint.objects
     current = stored_objects.read(connection.etcd, saved)
     settings = stored_objects.settings(connection.etcd)
     if settings != checkpoint.etcd_settings or current.revision < saved.revision:
@@ -52,12 +69,11 @@ def reset(connection: Connection, checkpoint: Checkpoint, report: Callable[[str]
     # This also reverts each status, which a user can change too. The cluster then corrects it.
     statuses = [key for key in changes.written if resource(key) != "leases"]
     values = {key: saved.values[key] for key in (*changes.deleted, *changes.edited, *statuses)}
-    stored_objects.write(connection.etcd, values, changes.added)
-    report("nodes")
-    restarts = connection.on_nodes(node_revert.revert, _requests(checkpoint, changes))
-    current = stored_objects.read(connection.etcd, current)
-    stored_objects.write(connection.etcd, {}, [*_stale_leases(checkpoint, current, restarts)])
-    _Comparison(connection, checkpoint, current.revision, current, restarts).wait(report)
+    stored_objects.write(connection.etcd, values, deleted=changes.added)
+    return current, changes
+
+
+def _restore_kubelet_log_levels(connection: Connection, restarts: Mapping[str, Json]) -> None:
     for name, restart in restarts.items():
         # A worker has no credentials for its kubelet's debugging endpoint.
         if level := restart["kubelet_log_level"]:
@@ -85,11 +101,8 @@ def _stop_components(
 def _requests(checkpoint: Checkpoint, changes: Changes) -> dict[str, Json]:
     """Tell each node which pods were changed or deleted, or may have read changed settings."""
     deleted = _names(changes.deleted, "pods")
-    changed = {*deleted, *_names(changes.edited, "pods")}
-    pods = _stored_pods(checkpoint).items()
-    for settings in _names([*changes.deleted, *changes.written], "configmaps", "secrets"):
-        namespace, _, name = settings.partition("/")
-        changed |= {pod for pod, value in pods if pod.startswith(f"{namespace}/") and name in value}
+    settings = _names([*changes.deleted, *changes.written], "configmaps", "secrets")
+    changed = {*deleted, *_names(changes.edited, "pods"), *_pods_mentioning(checkpoint, settings)}
     requests: dict[str, Json] = {}
     for node, digest in checkpoint.digests.items():
         # A static pod, whose UID has no hyphens, does not depend on its mirror pod.
@@ -102,6 +115,16 @@ def _requests(checkpoint: Checkpoint, changes: Changes) -> dict[str, Json]:
     return requests
 
 
+def _pods_mentioning(checkpoint: Checkpoint, objects: Iterable[str]) -> Iterator[str]:
+    """Yield the pods whose stored form names one of these objects in the same namespace."""
+    pods = _stored_pods(checkpoint)
+    for reference in objects:
+        namespace, _, name = reference.partition("/")
+        for pod, stored in pods.items():
+            if pod.startswith(f"{namespace}/") and name in stored:
+                yield pod
+
+
 def _stale_leases(
     checkpoint: Checkpoint, current: Objects, restarts: Mapping[str, Json]
 ) -> Iterator[str]:
@@ -109,6 +132,7 @@ def _stale_leases(
     for node, restart in restarts.items():
         pods = {checkpoint.pods[uid].name for uid in restart["pods"]}
         restarted = [name for name in ELECTED if f"kube-system/{name}-{node}" in pods]
+        # A Lease names its holder as NODE_UUID.
         for name in restarted:
             for key, value in current.values.items():
                 if key.endswith(f"/leases/kube-system/{name}") and f"{node}_" in value:

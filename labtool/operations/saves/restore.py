@@ -168,6 +168,7 @@ def _recreate_nodes(
 ) -> None:
     """Create the containers with the saved files, and stop those that were saved as stopped."""
     with ThreadPoolExecutor(max_workers=1) as pool:
+        # Create the containers in the background, while `PausedNodes` starts up.
         creating = pool.submit(provider.create_containers, topology, images)
         with PausedNodes(provider, topology, images[topology.nodes[0].name]) as paused:
             creating.result()

@@ -57,6 +57,8 @@ def unpack(save: Save) -> None:
             imported_state.sanitize(staging, target)
         # The archive has its own copy of the topology, but only that of save.json was validated.
         paths.write_private(staging / "topology.json", json.dumps(save.lab_data).encode())
+        # An unfinished node change names containers too. State is looked up by lab name, so the
+        # staging directory's name stands in for it, here and below.
         if change := journal.read(replace(save.topology, name=staging.name)):
             catalog.validate_nodes(save.lab, change.nodes)
     except _INVALID as error:

@@ -96,6 +96,7 @@ def resource(key: str) -> str:
 
 def read(etcd: Client, earlier: Objects | None = None) -> Objects:
     """Return the content of etcd. Values that are still those of `earlier` are not transferred."""
+    # List all keys. Then, at the same revision, fetch the values that were written since `earlier`.
     listing = etcd.call("kv/range", {**_ALL_KEYS, "keys_only": True}, seconds=LONG_SECONDS)
     revision = revision_of(listing)
     query = {**_ALL_KEYS, "revision": revision, "min_mod_revision": earlier and earlier.revision}
@@ -105,11 +106,13 @@ def read(etcd: Client, earlier: Objects | None = None) -> Objects:
     revisions = {_decode(row["key"]): int(row["mod_revision"]) for row in listing.get("kvs", ())}
     keys = [key for key in revisions if not _IGNORED.match(key)]
     leased = {_decode(row["key"]) for row in recent if int(row.get("lease", 0))}
+    if earlier:
+        leased.update(earlier.leased)
     return Objects(
-        revision,
-        {key: values.get(key, "") for key in keys},
-        {key: revisions[key] for key in keys},
-        sorted(leased.union(earlier.leased if earlier else ()).intersection(keys)),
+        revision=revision,
+        values={key: values.get(key, "") for key in keys},
+        revisions={key: revisions[key] for key in keys},
+        leased=sorted(leased.intersection(keys)),
     )
 
 

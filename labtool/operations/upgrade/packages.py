@@ -68,16 +68,12 @@ def add(topology: Topology, provider: Provider, console: Console, versions: Vers
 
     def publish(node: Node) -> None:
         """Send the archive if the node lacks this version, then refresh apt's package lists."""
-        result = None
+        failure = f"failed to add the {versions.kubernetes} packages on {node.name}"
+        next_step = "fix the cause and retry"
         if archive := archives.get(node):
             argv = ["sh", "-ec", _ADD, "sh", *topology.runtime(node.name).import_argv]
-            result = run_with_input(provider, topology, node, argv, archive.path)
-        if not result or result.code == 0:
-            result = provider.execute(topology, node, _UPDATE)
-        result.require(
-            f"failed to add the {versions.kubernetes} packages on {node.name}",
-            "fix the cause and retry",
-        )
+            run_with_input(provider, topology, node, argv, archive.path).require(failure, next_step)
+        provider.execute(topology, node, _UPDATE).require(failure, next_step)
 
     with console.step(f"Add the {versions.kubernetes} packages and images"):
         parallel.each(publish, nodes)

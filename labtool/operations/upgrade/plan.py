@@ -107,8 +107,11 @@ def batches(pending: Iterable[UpgradeStep]) -> list[tuple[UpgradeStep, ...]]:
     """Group the steps that run at the same time: all copies, and each node's control plane."""
 
     def batch_of(step: UpgradeStep) -> tuple[StepKind, str]:
-        kind = StepKind.API_SERVER if step.kind is StepKind.CONTROLLERS else step.kind
-        return kind, "" if kind is StepKind.COPY else step.node
+        if step.kind is StepKind.COPY:
+            return StepKind.COPY, ""
+        if step.kind is StepKind.CONTROLLERS:
+            return StepKind.API_SERVER, step.node
+        return step.kind, step.node
 
     return [tuple(batch) for _, batch in groupby(pending, batch_of)]
 

@@ -58,7 +58,9 @@ class Record:
             UsageError: an upgrade to another release is unfinished.
         """
         cls.check_no_conflict(topology, to.kubernetes)
-        return cls.load(topology) or cls(to.kubernetes, [], cordoned(), checksums=to.checksums)
+        if unfinished := cls.load(topology):
+            return unfinished
+        return cls(to=to.kubernetes, done=[], cordoned=cordoned(), checksums=to.checksums)
 
     @classmethod
     def check_no_conflict(cls, topology: Topology, to: str) -> None:
@@ -77,8 +79,9 @@ class Record:
 
     def save(self, topology: Topology) -> None:
         """Write the record atomically."""
-        # Omit `checksums` if it is empty.
-        data = {key: value for key, value in asdict(self).items() if value or key != "checksums"}
+        data = asdict(self)
+        if not self.checksums:
+            del data["checksums"]
         operations.record(topology.name, OperationKind.UPGRADE, data)
 
     @staticmethod

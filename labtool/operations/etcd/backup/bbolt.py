@@ -1,5 +1,7 @@
 """Reads a bbolt database, the format of etcd's snapshots, without loading its values.
 
+The file consists of pages. A meta page points to a B+ tree that lists the buckets, and each bucket
+is another such tree. Branch pages point to other pages, and leaf pages hold keys and values.
 https://github.com/etcd-io/bbolt/tree/main/internal/common describes the structures.
 """
 
@@ -15,10 +17,19 @@ PAGE = struct.Struct("<8xHHI")
 LEAF = struct.Struct("<4xIII")
 _BRANCH, _BUCKET = struct.Struct("<8xQ"), struct.Struct("<Q8x")
 _BRANCH_TYPE, _LEAF_TYPE = 1, 2
-# The magic number, page size, root page, page count and transaction ID.
 _META = struct.Struct("<16xI4xI4xQ16xQQ")
 _MAGIC = 0xED0CDAED
 _MAX_READ = 32 * 1024
+
+
+class _Meta(NamedTuple):
+    """The fields that `_META` reads from a meta page."""
+
+    magic: int
+    page_size: int
+    root_page: int
+    page_count: int
+    transaction: int
 
 
 class Entry(NamedTuple):
@@ -34,16 +45,22 @@ class Database:
 
     def __init__(self, stream: BinaryIO) -> None:
         self._stream = stream
-        first = _META.unpack(self.read(0, _META.size).ljust(_META.size))
-        self.page_size: int = first[1]
-        if first[0] != _MAGIC or not self.page_size:
+        first = self._meta(offset=0)
+        self.page_size = first.page_size
+        if first.magic != _MAGIC or not self.page_size:
             raise ValueError("no database header")
         # Transactions alternate between two meta pages.
-        second = _META.unpack(self.read(self.page_size, _META.size).ljust(_META.size))
-        latest = max((m for m in (first, second) if m[0] == _MAGIC), key=lambda meta: meta[-1])
-        self._root: int = latest[2]
-        self.size: int = latest[3] * self.page_size
+        second = self._meta(offset=self.page_size)
+        valid = [meta for meta in (first, second) if meta.magic == _MAGIC]
+        latest = max(valid, key=lambda meta: meta.transaction)
+        self._root = latest.root_page
+        self.size = latest.page_count * self.page_size
+        # The size of the pages read so far. It exceeds `size` if they form a cycle.
         self.visited_bytes = 0
+
+    def _meta(self, offset: int) -> _Meta:
+        padded = self.read(offset, _META.size).ljust(_META.size)  # the file may be too short
+        return _Meta(*_META.unpack(padded))
 
     def read(self, offset: int, length: int) -> bytes:
         """Return the first bytes of a key or value."""
@@ -56,16 +73,20 @@ class Database:
         for name, offset, _ in self._entries(self._root * self.page_size):
             (root,) = _BUCKET.unpack(self.read(offset, _BUCKET.size))
             # A small bucket has no page of its own, and follows its header.
-            buckets[name] = self._entries(root * self.page_size or offset + _BUCKET.size)
+            start = root * self.page_size if root else offset + _BUCKET.size
+            buckets[name] = self._entries(start)
         return buckets
 
     def _entries(self, root: int) -> Iterator[Entry]:
+        """Walk the tree at the file offset `root` depth first, from its last key to its first."""
         pending = [root]
         while pending:
             page = pending.pop()
             kind, count, overflow = PAGE.unpack(self.read(page, PAGE.size))
             elements = self._stream.read(count * LEAF.size)
-            self.visited_bytes += 0 if page % self.page_size else (1 + overflow) * self.page_size
+            is_inside_another_page = page % self.page_size != 0
+            if not is_inside_another_page:
+                self.visited_bytes += (1 + overflow) * self.page_size
             if kind not in {_BRANCH_TYPE, _LEAF_TYPE} or self.visited_bytes > self.size:
                 raise ValueError("the pages do not form a tree")
             if kind == _BRANCH_TYPE:

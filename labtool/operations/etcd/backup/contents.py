@@ -57,7 +57,12 @@ class Contents:
 
 @dataclass(slots=True)
 class _Rewrite:
-    """Adds up the pages that a defragmentation would write (bbolt's node.splitIndex)."""
+    """Adds up the pages that a defragmentation would write (bbolt's node.splitIndex).
+
+    Attributes:
+        written: the bytes of the completed pages.
+        entries, leaf: the number of entries and of bytes in the leaf that is being filled.
+    """
 
     page_size: int
     written: int = 0
@@ -68,7 +73,8 @@ class _Rewrite:
         if self.entries >= _MIN_ENTRIES and self.leaf + size > _FILL * self.page_size:
             self.written = self.size + bbolt.LEAF.size + _REVISION_BYTES  # its branch element
             self.entries, self.leaf = 0, bbolt.PAGE.size
-        self.entries, self.leaf = self.entries + 1, self.leaf + size
+        self.entries += 1
+        self.leaf += size
 
     @property
     def size(self) -> int:
@@ -108,22 +114,27 @@ def measure(file: Path, source: str) -> Contents:
     with _opened(file, source) as database:
         fixed = _FIXED_PAGES * database.page_size
         buckets = database.buckets()
-        everything, latest = (_Rewrite(database.page_size, fixed) for _ in range(2))
+        everything = _Rewrite(database.page_size, written=fixed)
+        latest = _Rewrite(database.page_size, written=fixed)  # only what a compaction keeps
+        # In the bucket `key`, an entry's key is a revision, and its value contains the etcd key.
         for entry in buckets.pop(b"key"):  # the newest revision comes first
             key = _key(database, entry)
             size = bbolt.LEAF.size + len(entry.key) + entry.length
             resource = resource_type(key)
             everything.add(size)
-            if key in seen or len(entry.key) > _REVISION_BYTES:
+            is_deletion = len(entry.key) > _REVISION_BYTES
+            if key in seen or is_deletion:
                 old[resource] += size
             else:
                 objects[resource] += 1
                 live[resource] += size
                 latest.add(size)
             seen.add(key)
-        for entry in (entry for entries in buckets.values() for entry in entries):
-            for rewrite in (everything, latest):
-                rewrite.add(bbolt.LEAF.size + len(entry.key) + entry.length)
+        for other_bucket in buckets.values():
+            for entry in other_bucket:
+                size = bbolt.LEAF.size + len(entry.key) + entry.length
+                everything.add(size)
+                latest.add(size)
     largest_first = [resource for resource, _ in (live + old).most_common()]
     return Contents(
         source,
@@ -141,6 +152,7 @@ def measure(file: Path, source: str) -> Contents:
 def _key(database: bbolt.Database, entry: bbolt.Entry) -> bytes:
     if not (header := _KEY_LENGTH.match(database.read(entry.offset, 5))):
         raise ValueError("a revision has no key")
+    # The length is a varint: seven bits in each byte, the lowest first.
     length = sum((byte & 0x7F) << 7 * position for position, byte in enumerate(header[1]))
     return database.read(entry.offset + header.end(), length)
 
@@ -149,5 +161,6 @@ def resource_type(key: bytes) -> str:
     """Return a key's resource type, such as `pods` or `widgets.example.com`."""
     if not (match := _RESOURCE.match(key)):
         return OTHER
-    name = b".".join(filter(None, (match[2], match[1]))).decode()
+    group, resource = match.groups()
+    name = (resource + b"." + group if group else resource).decode()
     return _STORED_AS.get(name, name)

@@ -77,7 +77,7 @@ def recover(
     with operations.lock(topology.name, COMPATIBLE_OPERATIONS):
         etcd = target.of_lab(topology, provider)
         started = start_nodes(topology, provider, console)
-        if plans.read(topology):
+        if plans.read(topology):  # an earlier restore or recovery was interrupted
             return restore_locked(topology, provider, console, options.file, keep=options.keep)
         seconds = REJOIN_SECONDS if started else GRACE_SECONDS
         cluster = _wait_for_quorum(etcd, console, seconds * topology.patience)
@@ -88,17 +88,25 @@ def recover(
         if quorum.quorum(cluster).unknown:
             quorum.require(cluster)  # etcd may be serving other clients
         console.info("\n".join(quorum.describe(cluster, advise=False)))
-        # Without a snapshot file, recover from the member that has the newest data.
+
         survivor = _best_survivor(cluster)
-        newest = survivor and f"the data of {survivor.name}"
-        source = str(options.file or newest or "the newest data directory on the nodes")
+        source = _describe_source(options.file, survivor)
         options.confirm(source + _discarded_data_note(cluster))
         steps = RestoreSteps(topology, provider)
         file = options.file or _snapshot_survivor(steps, cluster, console)
-        # Data that could not be replayed may be newer than the snapshot.
-        keep = options.keep or not (options.file or survivor)
+        # A data directory that etcd could not start with may be newer than the chosen one.
+        is_from_data_directory = not options.file and not survivor
+        keep = options.keep or is_from_data_directory
         plan = prepare(topology, file, source, console, cluster, provider=provider, keep=keep)
         return execute(etcd, steps, with_old_ids(plan, cluster), console)
+
+
+def _describe_source(file: Path | None, survivor: MemberStatus | None) -> str:
+    if file:
+        return str(file)
+    if survivor:
+        return f"the data of {survivor.name}"
+    return "the newest data directory on the nodes"
 
 
 def _wait_for_quorum(etcd: Target, console: Console, seconds: float) -> ClusterStatus:
@@ -127,9 +135,8 @@ def _has_usable_quorum(cluster: ClusterStatus) -> bool:
     if quorum_state.diverged and not quorum_state.lost_data:
         quorum.require(cluster)
     if rivals := _rival_members(cluster):
-        own_names, rival_names = (
-            ", ".join(s.name for s in group) for group in (cluster.in_cluster, rivals)
-        )
+        own_names = ", ".join(member.name for member in cluster.in_cluster)
+        rival_names = ", ".join(member.name for member in rivals)
         raise LabtoolError(
             f"{cluster.target.name}: etcd has split into two clusters: {own_names} (higher "
             f"revision) and {rival_names}",
@@ -161,7 +168,8 @@ def _rival_members(cluster: ClusterStatus) -> list[MemberStatus]:
 def _split_brain_advice(etcd: Target, own_names: str, rival_names: str) -> str:
     """Return a next step with the commands that keep the data of either cluster."""
     topology = etcd.topology
-    if topology and topology.supports("node changes") and "," not in own_names:
+    is_single_member = "," not in own_names
+    if topology and topology.supports("node changes") and is_single_member:
         replace_command = etcd.command(f"replace {own_names} --keep")
         restore_command = etcd.command("restore FILE --keep")
         return (
@@ -227,7 +235,8 @@ def _snapshot_newest_data(steps: RestoreSteps, file: Path, console: Console) -> 
         The name of the member whose data was used.
     """
     binaries = executables.find(steps.topology)
-    best: tuple[tuple[int, int], Node] | None = None
+    newest: Node | None = None
+    newest_position = (0, 0)
     for node in steps.topology.etcd_members:
         with scratch.directory() as directory, ExitStack() as running:
             if not steps.fetch_data(node, directory):
@@ -240,15 +249,15 @@ def _snapshot_newest_data(steps: RestoreSteps, file: Path, console: Console) -> 
                 continue
             status = client.status()
             position = (status.term, status.applied)
-            if best is None or position > best[0]:
-                best = (position, node)
+            if newest is None or position > newest_position:
+                newest, newest_position = node, position
                 file.unlink(missing_ok=True)
                 file.touch(mode=0o600)
                 with file.open("wb") as stream:
                     client.snapshot(stream)
-    if best is None:
+    if newest is None:
         raise LabtoolError(
             f"no node of lab {steps.topology.name} has etcd data that can be read",
             next_step=f"labtool etcd recover {steps.topology.name} --from SNAPSHOT",
         )
-    return best[1].name
+    return newest.name

@@ -75,7 +75,7 @@ def save(target: Target, file: Path, console: Console) -> SavedSnapshot:
     cluster = _mark_corrupt_members(inspect_cluster(target), console)
     member = _choose_source(cluster, console)
     partial = file.with_name(f".{file.name}.partial")
-    sha256 = ""
+    sha256 = ""  # known once the download is complete
     try:
         with console.step(f"Take a snapshot of {member.name}") as step:
             sha256 = snapshot_check.save(target, member, partial)
@@ -121,32 +121,34 @@ def _choose_source(cluster: ClusterStatus, console: Console) -> MemberStatus:
     foreign = [s for s in cluster.requested if s in cluster.foreign]
     member = snapshot_check.choose_source(cluster)
     if foreign and (member is None or len(cluster.foreign) >= len(cluster.in_cluster)):
-        recover_hint = (
-            f"{cluster.target.command('recover --keep')}; or " if cluster.target.topology else ""
-        )
-        raise LabtoolError(
-            f"the endpoints of {cluster.target.name} belong to different etcd clusters",
-            cause="\n".join(
-                f"{s.name}, {s.url}: cluster {s.status.cluster}, revision {s.status.revision}"
-                for s in cluster.requested
-                if s.status
-            ),
-            next_step=f"{recover_hint}"
-            f"{cluster.target.single_endpoint('URL').command('snapshot FILE')}, "
-            "with a URL of the cluster to back up",
-        )
+        raise _ambiguous_cluster_error(cluster)
     for other in foreign:
         console.warn(f"skipping {other.name}: {cluster.explain(other.name)}")
     if member:
         return member
     most_recent = cluster.most_recent
     if most_recent is None:
-        quorum.require(cluster)
+        quorum.require(cluster)  # raises a more specific error if it can
         raise LabtoolError(f"no etcd member of {cluster.target.name} responds")
     console.warn(
         f"no quorum: {most_recent.name} may be missing the most recent acknowledged writes"
     )
     return most_recent
+
+
+def _ambiguous_cluster_error(cluster: ClusterStatus) -> LabtoolError:
+    target = cluster.target
+    recover_hint = f"{target.command('recover --keep')}; or " if target.topology else ""
+    snapshot_command = target.single_endpoint("URL").command("snapshot FILE")
+    return LabtoolError(
+        f"the endpoints of {target.name} belong to different etcd clusters",
+        cause="\n".join(
+            f"{s.name}, {s.url}: cluster {s.status.cluster}, revision {s.status.revision}"
+            for s in cluster.requested
+            if s.status
+        ),
+        next_step=f"{recover_hint}{snapshot_command}, with a URL of the cluster to back up",
+    )
 
 
 def _verify(

@@ -128,31 +128,44 @@ def trial_restore(cluster: ClusterStatus, *, measure: bool = False) -> TrialRest
     """Take a snapshot, restore it on loopback and compare hashes, without changing the cluster."""
     member = choose_source(cluster)
     if member is None or member.status is None:
-        return TrialRestore("no reachable member has quorum")
-    trial, binaries = TrialRestore(), None
-    if member.status.size > MAX_CHECK_BYTES:
-        size = format_size(member.status.size)
-        command = cluster.target.command("snapshot")
-        trial = TrialRestore(f"the database is too large for this check ({size}); run: {command}")
-    else:
-        try:
-            binaries = executables.find(cluster.target.topology)
-        except LabtoolError as error:
-            trial = TrialRestore(f"{error.what} ({error.next_step})")
-    if not (binaries or measure):
-        return trial
-    with scratch.directory(shared=bool(binaries and not binaries.native)) as directory:
+        return TrialRestore(skipped="no reachable member has quorum")
+    binaries, skip_reason = _binaries_for_trial(cluster.target, member.status.size)
+    if not binaries and not measure:
+        return TrialRestore(skipped=skip_reason)
+    runs_in_container = bool(binaries and not binaries.native)
+    with scratch.directory(shared=runs_in_container) as directory:
         file = directory / "snapshot.db"
-        source = f"a snapshot of {member.name}"
         try:
             save(cluster.target, member, file)
         except (LabtoolError, OSError) as error:
-            return TrialRestore(f"failed to download a snapshot: {getattr(error, 'what', error)}")
-        trial = restore_download(binaries, cluster.target, member, file) if binaries else trial
-        try:
-            return replace(trial, measured=contents.measure(file, source) if measure else None)
-        except LabtoolError as error:
-            return TrialRestore("", error.what, member.name)
+            reason = getattr(error, "what", error)
+            return TrialRestore(skipped=f"failed to download a snapshot: {reason}")
+        if binaries:
+            trial = restore_download(binaries, cluster.target, member, file)
+        else:
+            trial = TrialRestore(skipped=skip_reason)
+        if not measure:
+            return trial
+        return _with_contents(trial, member, file)
+
+
+def _binaries_for_trial(target: Target, size: int) -> tuple[Binaries | None, str]:
+    """Return the binaries for a test restore, or None and the reason to skip it."""
+    if size > MAX_CHECK_BYTES:
+        reason = f"the database is too large for this check ({format_size(size)})"
+        return None, f"{reason}; run: {target.command('snapshot')}"
+    try:
+        return executables.find(target.topology), ""
+    except LabtoolError as error:
+        return None, f"{error.what} ({error.next_step})"
+
+
+def _with_contents(trial: TrialRestore, member: MemberStatus, file: Path) -> TrialRestore:
+    """Add what fills the snapshot to a result. A damaged snapshot turns it into a failure."""
+    try:
+        return replace(trial, measured=contents.measure(file, f"a snapshot of {member.name}"))
+    except LabtoolError as error:
+        return TrialRestore(skipped="", error=error.what, member=member.name)
 
 
 def restore_download(
@@ -163,11 +176,12 @@ def restore_download(
         comparison = compare(binaries, target, member, file)
     except LabtoolError as error:
         if reason := inconclusive_reason(error, member, binaries):
-            return TrialRestore(f"{reason}: {error.what}")
-        return TrialRestore("", f"{error.what}: {safe_reason(error.cause)}", member.name)
+            return TrialRestore(skipped=f"{reason}: {error.what}")
+        failure = f"{error.what}: {safe_reason(error.cause)}"
+        return TrialRestore(skipped="", error=failure, member=member.name)
     if not comparison.comparable:
-        return TrialRestore(SOURCE_COMPACTED)
-    return TrialRestore("", member=member.name, compared=comparison)
+        return TrialRestore(skipped=SOURCE_COMPACTED)
+    return TrialRestore(skipped="", member=member.name, compared=comparison)
 
 
 def safe_reason(output: str) -> str:
@@ -215,7 +229,8 @@ def compare(binaries: Binaries, target: Target, member: MemberStatus, file: Path
         LabtoolError: the test cannot run on this host, or either side does not respond.
     """
     start_time = time.monotonic()
-    if not binaries.native:  # only this host may be able to reach the source
+    if not binaries.native:
+        # The copy runs in a Linux container, which may be unable to reach the source.
         status, revision, copy_hash = on_linux.call(_hash_copy, binaries, file, target.session)
         with target.client(member.url) as source:
             if (source_hash := source.hash_kv(revision)).compacted != copy_hash.compacted:
@@ -286,11 +301,11 @@ def file_status(binaries: Binaries, file: Path) -> FileStatus:
             f"{argv[0]} did not print the snapshot's status as JSON", next_step="reinstall etcdutl"
         ) from error
     return FileStatus(
-        f"{status['hash']:08x}",
-        int(status["revision"]),
-        int(status["totalKey"]),
-        int(status["totalSize"]),
-        status.get("version", ""),
+        hash=f"{status['hash']:08x}",
+        revision=int(status["revision"]),
+        keys=int(status["totalKey"]),
+        size=int(status["totalSize"]),
+        version=status.get("version", ""),
     )
 
 

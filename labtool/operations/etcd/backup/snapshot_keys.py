@@ -98,18 +98,12 @@ def require(
     """
     store = lab.pki_store(topology)
     lab_keys = store.encryption_keys()
-    supplied = read(source) or Keys(lab_keys[0])
+    current_key = lab_keys[0]
+    supplied = read(source) or Keys(current_key)
     key_file(saved_copy).unlink(missing_ok=True)  # left by an earlier restore
     configs = (encryption.load(store.directory), *nodes.added, supplied.added)
-    added = encryption.combined(lab_keys[0], configs)
-    # A user's key can have the same provider and name as labtool's.
-    same_name_keys = [key.secret for key in added.keys if key == encryption.own_key(key.secret)]
-    # Keep the Secrets that no such key decrypts. One of labtool's keys must decrypt them all.
-    ciphertexts = [
-        value
-        for value in _encrypted_secrets(client)
-        if not any(_decrypts(key, [value]) for key in same_name_keys)
-    ]
+    added = encryption.combined(current_key, configs)
+    ciphertexts = _secrets_needing_lab_key(client, added)
     matching_key = next(
         (key for key in (supplied.encryption_key, *lab_keys) if _decrypts(key, ciphertexts)), None
     )
@@ -129,7 +123,7 @@ def require(
     resources = set(supplied.added.resources)
     lacks_key = any(needed - set(config.keys) for config in nodes.active)
     lacks_resource = any(resources - set(config.resources) for config in nodes.active)
-    if matching_key != lab_keys[0] or lacks_key or lacks_resource:
+    if matching_key != current_key or lacks_key or lacks_resource:
         _write(key_file(saved_copy), Keys(matching_key, supplied.service_account_keys, added))
 
 
@@ -148,6 +142,17 @@ def has_other_ca(topology: Topology, client: Client) -> bool:
     published = client.get(_ROOT_CA) or b""
     current = lab.pki_store(topology).authority("ca").certificate.strip()
     return b"BEGIN CERTIFICATE" in published and current not in published
+
+
+def _secrets_needing_lab_key(client: Client, added: encryption.Config) -> list[bytes]:
+    """Return the ciphertexts that a key from labtool must decrypt, because no user's key does."""
+    # A user's key can have the same provider and name as labtool's.
+    same_name_keys = [key.secret for key in added.keys if key == encryption.own_key(key.secret)]
+    return [
+        value
+        for value in _encrypted_secrets(client)
+        if not any(_decrypts(key, [value]) for key in same_name_keys)
+    ]
 
 
 def _encrypted_secrets(client: Client) -> list[bytes]:
