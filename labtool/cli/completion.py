@@ -2,6 +2,10 @@
 
 Importing a command takes up to a second, so the command tree and the built-in names are cached
 until labtool's files change. Labs are read from their state directories, never from Docker.
+
+That cache is the index: {"tree": COMMAND, "names": {SOURCE: {WORD: DESCRIPTION}}}. For example,
+`logs m1 ku<Tab>` finds `logs` in the tree, with the slots `lab?`, `node` and `log`. As `m1` is not
+a lab, it fills `node`. The result is the words of the source `log` that start with `ku`.
 """
 
 # ruff: noqa: PLC0415 - each import delays every command and completion
@@ -89,6 +93,9 @@ SHELLS = tuple(_REGISTER_LAUNCHER)
 Words = dict[str, str]
 
 
+# --- the shell's protocol -----------------------------------------------------
+
+
 def script(root: click.Group, shell: str) -> str:
     """Return the script that enables completion, and fill the cache for the first Tab."""
     _index(root)
@@ -117,6 +124,9 @@ def _protocol(root: click.Group, shell: str) -> ShellComplete:
     return (get_completion_class(shell) or ShellComplete)(root, {}, "labtool", VARIABLE)
 
 
+# --- the slot of the current word ---------------------------------------------
+
+
 def complete(index: Json, args: list[str], word: str) -> list[CompletionItem]:
     """Return the completions of `word`, which follows `args`."""
     # bash passes `--option=value` as three words, and the other shells pass it as one.
@@ -124,8 +134,9 @@ def complete(index: Json, args: list[str], word: str) -> list[CompletionItem]:
     word = word.removeprefix("=")
     prefix = ""
     if word.startswith("-") and "=" in word:
-        option, _, word = word.partition("=")
-        args, prefix = [*args, option], f"{option}="
+        option_name, _, word = word.partition("=")
+        args.append(option_name)
+        prefix = f"{option_name}="
     command, positionals, option = _parse(index["tree"], args)
     slots, lab, positionals = _skip_given(command["arguments"], positionals)
     if option:
@@ -138,6 +149,7 @@ def complete(index: Json, args: list[str], word: str) -> list[CompletionItem]:
         if slots[:1] == ["lab?"] and "--" in args:
             slots = slots[1:]
         if slots and slots[0].endswith(","):
+            # In `metrics,sto`, complete only the last item.
             listed, comma, word = word.rpartition(",")
             prefix += listed + comma
         words = _values(index, slots, lab, positionals, word)
@@ -166,7 +178,7 @@ def _parse(command: Json, args: list[str]) -> tuple[Json, list[str], str]:
         if arg.startswith("-") and not arg[1:].isdigit():
             option = arg if arg in command["options"] else ""
         elif option:
-            option = ""
+            option = ""  # this argument is its value
         elif command["commands"]:
             command = command["commands"]["shell" if arg == "ssh" else arg]
         else:
@@ -189,6 +201,9 @@ def _skip_given(slots: list[str], positionals: list[str]) -> tuple[list[str], st
         if slots and not slots[0].endswith("..."):
             slots = slots[1:]
     return slots, lab, others
+
+
+# --- the words of each source -------------------------------------------------
 
 
 def _lab_names(slots: list[str]) -> list[str]:
@@ -279,6 +294,9 @@ def _kubectl(topology: Topology, args: list[str], word: str) -> Words:
         return {"/file": ""}
     rows = (line.partition("\t") for line in lines)
     return {name: description for name, _, description in rows}
+
+
+# --- the cached index ---------------------------------------------------------
 
 
 def _index(root: click.Group) -> Json:

@@ -1,4 +1,9 @@
-"""Passes the results of `labtool verify` to the diagnosis, and adds the user's own tests."""
+"""Passes the results of `labtool verify` to the diagnosis, and adds the user's own tests.
+
+A failed built-in check becomes a symptom, which lists suspect parts of the lab. The diagnosis
+reduces the symptoms to causes. A cause's `shown_by` lists the checks that show it, and `follow`
+those that failed as a result. A result is opaque if labtool does not know what it tests.
+"""
 
 from __future__ import annotations
 

@@ -117,7 +117,15 @@ def check(  # noqa: PLR0913 - one parameter per attribute of a check
         if earlier and (earlier.module, earlier.function) != location:
             raise ValueError(f"duplicate check name {name}")
         _CHECKS[name] = Check(
-            name, claim, component, where, tuple(uses), *location, probe_jobs or {}, **attributes
+            name,
+            claim,
+            component,
+            where,
+            uses=tuple(uses),
+            module=function.__module__,
+            function=function.__name__,
+            probe_jobs=probe_jobs or {},
+            **attributes,
         )
         return function
 
@@ -125,7 +133,7 @@ def check(  # noqa: PLR0913 - one parameter per attribute of a check
 
 
 def _defined_in(module: str) -> list[Check]:
-    importlib.import_module(module)
+    importlib.import_module(module)  # its `@check` decorators fill _CHECKS
     return [registered for registered in _CHECKS.values() if registered.module == module]
 
 
@@ -142,10 +150,17 @@ def _script_check(name: str, script: ScriptCheck, component: str) -> Check:
         nodes = cluster(topology) if script.every_node else (topology.masters[0].name,)
         return nodes if topology.owns_nodes or not script.docker_only else ()
 
-    function = "run_script" if component else "run_own_script"
-    location = f"{_PACKAGE}.test_{ADD_ON_AREA}", function
-    jobs = {script.run: script_job(script)}
-    return Check(name.upper(), script.claim, component, where, (), *location, jobs, script=script)
+    return Check(
+        name.upper(),
+        script.claim,
+        component,
+        where,
+        uses=(),
+        module=f"{_PACKAGE}.test_{ADD_ON_AREA}",
+        function="run_script" if component else "run_own_script",
+        probe_jobs={script.run: script_job(script)},
+        script=script,
+    )
 
 
 def _scripts(add_on: AddOn) -> Iterator[Check]:

@@ -90,6 +90,7 @@ class SymptomReader:
         assert failure is not None  # noqa: S101 - the caller passes only failed results
         subject, kind = failure.subject or Part(""), failure.kind
         if node := self._unavailable_node(row, subject):
+            # `down` means that the part does not work at all, and not just incorrectly.
             suspects, down = [Part(NODE, node)], True
         elif subject.component not in {"", NODE}:
             suspects = self._named_suspects(subject, kind)
@@ -171,9 +172,10 @@ class SymptomReader:
     def _tested_parts(self, row: Row, nodes: Iterable[str]) -> list[Part]:
         component = self._component(row)
         instances = self._instances_on(component, nodes)
-        return (
-            instances if instances and component in _NODE_PARTS else [*instances, Part(component)]
-        )
+        if instances and component in _NODE_PARTS:
+            return instances
+        # Without a node, a part stands for the component in the whole cluster.
+        return [*instances, Part(component)]
 
     def _parts_on_path(self, row: Row, tested: Sequence[Part]) -> list[Part]:
         """Return the parts that a check's test traffic passes through on the nodes involved."""

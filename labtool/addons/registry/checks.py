@@ -75,7 +75,7 @@ def _push(topology: Topology, tag: str) -> str:
         _request(topology, server, f"PUT {url.path}?{url.query}&digest={_digest(content)}", content)
         return {"mediaType": f"{_OCI}.{kind}", "digest": _digest(content), "size": len(content)}
 
-    layer = upload("layer.v1.tar", bytes(2 * tarfile.BLOCKSIZE))
+    layer = upload("layer.v1.tar", bytes(2 * tarfile.BLOCKSIZE))  # an empty tar archive
     settings = {
         "os": "linux",
         "architecture": "unknown",

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from functools import partial
+from typing import NamedTuple
 
 from labtool.addons.storage.objects import CLASSLESS, DEFAULT, KEPT, MOUNT_PATH, RETAIN, UNUSED
-from labtool.model import Json
 from labtool.verify.check_registry import check
 from labtool.verify.cluster.default_class import STORAGE_GROUP, default_class
 from labtool.verify.cluster.fixtures import Cluster
@@ -24,19 +24,27 @@ HELPER_POD_SECONDS = 30
 storage_check = partial(check, component="local-path-provisioner", uses=["volumes"])
 
 
+class _Volume(NamedTuple):
+    """A PersistentVolume, and where its data is stored."""
+
+    name: str
+    node: str
+    directory: str
+
+
 def _write(cluster: Cluster, pod: str) -> None:
     """Write a file to a pod's volume."""
     _, error = cluster.shell(pod, f"echo {NONCE} >{_FILE}")
     expect(not error, f"pod {pod} cannot write to its volume", tried=f"echo >{_FILE}", got=error)
 
 
-def _volume(cluster: Cluster, claim: str) -> tuple[Json, str, str]:
+def _volume(cluster: Cluster, claim: str) -> _Volume:
     """Return a claim's PersistentVolume, and its node and directory."""
     name = cluster.api.get(f"{_CLAIMS}/{claim}")["spec"]["volumeName"]
     volume = cluster.api.get(f"{VOLUMES}/{name}")
     (term,) = volume["spec"]["nodeAffinity"]["required"]["nodeSelectorTerms"]
     (node,) = term["matchExpressions"][0]["values"]
-    return volume, node, volume["spec"]["hostPath"]["path"]
+    return _Volume(name, node, directory=volume["spec"]["hostPath"]["path"])
 
 
 def _read_on_node(node: NodeView, directory: str) -> str:
@@ -106,13 +114,13 @@ def test_kept(cluster: Cluster) -> None:
     )
 
 
-def _write_and_release(cluster: Cluster, name: str) -> tuple[str, str, str]:
+def _write_and_release(cluster: Cluster, name: str) -> _Volume:
     """Write to a volume, then delete its pod and claim. Return the volume, node and directory."""
     _write(cluster, name)
-    volume, node, directory = _volume(cluster, name)
+    volume = _volume(cluster, name)
     cluster.api.delete(f"{CORE}/pods/{name}")
     cluster.api.delete(f"{_CLAIMS}/{name}")
-    return volume["metadata"]["name"], node, directory
+    return volume
 
 
 def _wait_for_deletion(cluster: Cluster, volume: str) -> None:
@@ -150,7 +158,7 @@ def test_retained(cluster: Cluster, lab: Lab) -> None:
 
     wait("a deleted PVC releases its volume", lambda: phase() != "Bound", seconds=SECONDS)
     # Release another volume afterwards. Once it is deleted, this one would have been deleted too.
-    _wait_for_deletion(cluster, _write_and_release(cluster, "deleted-after")[0])
+    _wait_for_deletion(cluster, _write_and_release(cluster, "deleted-after").name)
     expect(
         phase() == "Released" and _read_on_node(lab.nodes[node], directory) == NONCE,
         f"a volume of class {RETAIN} lost its data when the PVC was deleted",

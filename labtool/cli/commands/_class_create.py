@@ -1,4 +1,8 @@
-"""Implements `labtool class create`."""
+"""Implements `labtool class create`.
+
+It selects the new or existing class, confirms the missing labs, and creates them locally or on the
+class's hosts. `Student.builds` is nonzero if the student has had a lab, which may hold their work.
+"""
 
 from __future__ import annotations
 
@@ -128,7 +132,14 @@ def create_(  # noqa: PLR0913 - one per option
     existing = _class.load(class_name, console) if record.file(class_name).exists() else None
     names = _student_names(students, existing, console)
     source = find_save(save.split("/")) if save else None
-    creation = _Creation(names, yes, source, parallel, new_hosts, removed_hosts)
+    creation = _Creation(
+        names,
+        yes=yes,
+        save=source,
+        workers=parallel,
+        new_hosts=new_hosts,
+        removed_hosts=removed_hosts,
+    )
     classroom = _select_class(class_name, existing, creation, options, console)
     _warn_about_unlisted(classroom, names, console)
     if classroom.hosts or creation.changes_hosts:
@@ -137,6 +148,7 @@ def create_(  # noqa: PLR0913 - one per option
         classroom = _create_locally(classroom, creation, console)
     size = counted(len(classroom.students), "lab")
     console.info(f"Class {class_name} is ready with {size} ({time.monotonic() - started:.1f} s).")
+    # A share is one host's part of a class, whose trainer gets this warning anyway.
     if not (classroom.share or classroom.one_per_host):
         console.warn(_class.NO_BOUNDARY)
     console.info(f"next: labtool class serve {class_name}")
@@ -323,6 +335,7 @@ def _requested(
         spec = create.spec_from_options(dict.fromkeys(_NOT_FOR_CLASSES) | options, console)
     course, fields = options.get("course"), blueprint.shared_fields(spec, console)
     if not save and "limits" not in spec.model_fields_set:
+        # An existing class keeps its limits, so that the defaults are not a difference.
         if record.file(name).exists():
             limits = record.read(name).spec.get("limits")
         else:

@@ -1,4 +1,9 @@
-"""Implements the hidden `labtool class host` commands, which run on the hosts of a class."""
+"""Implements the hidden `labtool class host` commands, which run on the hosts of a class.
+
+The trainer's computer runs them over SSH, and passes their input on stdin. A share is the part of a
+class that one host receives: its own students, and a token that tells this class from another one
+with the same name.
+"""
 
 from __future__ import annotations
 
@@ -42,6 +47,7 @@ def identify(console: Console, name: str) -> None:
 def room(console: Console) -> None:
     """Print how many more labs fit on this host."""
     demand = Demand.model_validate_json(sys.stdin.read())
+    # Raises if this host has a different class with the same name.
     share.exists(demand.name, demand.token)
     count = capacity.room(
         blueprint.lab_spec(demand.spec, demand.name),
@@ -49,6 +55,7 @@ def room(console: Console) -> None:
         has_bundle=demand.has_bundle,
     )
     state = str(paths.state_dir().resolve())
+    # Two inventory entries with the same identity are one host.
     identity = f"{read_text('/proc/sys/kernel/random/boot_id')} {os.uname().nodename} {state}"
     result = Room(identity=identity, labs=count, cpus=os.cpu_count() or 1, state=state)
     console.json_line(result.model_dump())
@@ -71,17 +78,29 @@ def sync(console: Console) -> None:
 @click.pass_obj
 def serve(console: Console, name: str, lang: str | None) -> None:
     """Serve the labs on 127.0.0.1 until stdin is closed."""
-    classroom, endpoint = _class.load(name, console), site.Site()
-    hang_up = parallel.start(os.read, sys.stdin.fileno(), 1)
-    hang_up.add_done_callback(lambda _: os.kill(os.getpid(), signal.SIGTERM))
+    classroom = _class.load(name, console)
+    endpoint = site.Site()
+    _terminate_when_stdin_closes()
     with record.lock(name, "serve", "its previous server is still running", seconds=60):
         provider, language = _class.provider(classroom), phrases.language(lang)
         router = host_server.HostServer(name, endpoint, provider, language, xterm.ensure(console))
+        # Take any free port, and tell the trainer's computer where to connect.
         sockets = endpoint.bind(0)
         click.echo(f"port {sockets[0].getsockname()[1]}")
-        with (record.directory(name) / "serve.log").open("ab") as log:
-            os.dup2(log.fileno(), sys.stderr.fileno())
+        _redirect_stderr_to_log(name)
         asyncio.run(server.run(router, endpoint, sockets, router, router.stop))
+
+
+def _terminate_when_stdin_closes() -> None:
+    """End with the SSH connection, which sends no SIGHUP to a command without a terminal."""
+    end_of_input = parallel.start(os.read, sys.stdin.fileno(), 1)
+    end_of_input.add_done_callback(lambda _: os.kill(os.getpid(), signal.SIGTERM))
+
+
+def _redirect_stderr_to_log(name: str) -> None:
+    """Keep later errors on this host. Only those of the startup go back over SSH."""
+    with (record.directory(name) / "serve.log").open("ab") as log:
+        os.dup2(log.fileno(), sys.stderr.fileno())
 
 
 @host.command()

@@ -1,4 +1,9 @@
-"""Implements `labtool class assign` and `labtool class exam`, which apply to all students."""
+"""Implements `labtool class assign` and `labtool class exam`, which apply to all students.
+
+Each command selects students, confirms any loss of work, and runs a `batch.Operation`: a function
+for one lab, and the labtool arguments that do the same in another process. If the labs are on other
+hosts, `mirror` is this computer's copy of their state, and a share is one host's part of the class.
+"""
 
 from __future__ import annotations
 
@@ -41,6 +46,7 @@ def assign(
     """Start a lesson or scenario for every student who does not have it open."""
     classroom, task_name = _class.split(args, "TASK", console)
     task, provider = tasks.find(classroom, task_name), _class.provider(classroom)
+    # `lesson` is 0 for a course's scenario, a number for a lesson, and absent for a built-in task.
     if offline and getattr(task, "lesson", True):
         raise UsageError("--offline applies only to a course", next_step="omit --offline")
     if not who:
@@ -48,14 +54,14 @@ def assign(
     students = _class.students(classroom, who, console)
     topology = blueprint.topology(classroom.spec, students[0])
     tasks.require_supported(topology, provider, task)
-    others = _without_task(classroom, students, task)
+    switching = _without_task(classroom, students, task)
     # Only the host can tell whether a lesson would replace a cluster.
     may_rebuild = getattr(task, "lesson", 0) and not topology.creates_cluster
-    if classroom.hosts and others and may_rebuild:
+    if classroom.hosts and switching and may_rebuild:
         console.confirm("Replace the clusters that are not ready for this lesson?", yes=yes)
-    if rebuilt := _matching(others, lambda name: tasks.rebuilds(lab.find(name), provider, task)):
+    if rebuilt := _matching(switching, lambda name: tasks.rebuilds(lab.find(name), provider, task)):
         console.confirm(f"Replace the clusters that {_class.names(rebuilt)} built?", yes=yes)
-    _confirm_reset(classroom, [s for s in others if s not in rebuilt], console, yes=yes)
+    _confirm_reset(classroom, [s for s in switching if s not in rebuilt], console, yes=yes)
     flags = ["--yes", "--offline"] if offline else ["--yes"]
     operation = batch.Operation(
         "Start the task",
@@ -168,6 +174,7 @@ def _require_same_draw(
         options = options | {"seed": open_exam.seed}
     drawn = _draw(classroom, student, options, console)
     if (drawn.tasks, drawn.minutes) != (open_exam.tasks, open_exam.minutes):
+        # This raises the error for starting a second exam.
         exams.require_none_open(classroom)
 
 
@@ -236,6 +243,22 @@ def end(
             f"cannot grade these students, whose labs are stopped: {_class.names(stopped)}",
             next_step=f"labtool class start {name}; then labtool class exam end {name}",
         )
+    _abandon_unreachable(classroom, wanted, console, yes=yes, accept_zero=accept_zero)
+    if not who:
+        exams.close(classroom)
+        _show_scores(console, scores.read(remote.sync(name, console)))
+
+
+def _abandon_unreachable(
+    classroom: Classroom,
+    wanted: Sequence[Student],
+    console: Console,
+    *,
+    yes: bool,
+    accept_zero: bool,
+) -> None:
+    """End the exams on unavailable hosts with the tasks graded so far, if the user accepts that."""
+    name = classroom.name
     # A host may also be lost after grading, before its results are copied.
     lost = remote.lost(classroom, _matching(wanted, scores.running(classroom).get))
     if lost and not accept_zero:
@@ -249,9 +272,6 @@ def end(
         mirror.abandoned_marker(name, student.lab).touch()
         mirror.abandon_exam(name, student.lab)
         mirror.finalize_score(name, student.lab)
-    if not who:
-        exams.close(classroom)
-        _show_scores(console, scores.read(remote.sync(name, console)))
 
 
 @exam.command("scores")

@@ -1,4 +1,7 @@
-"""Implements `labtool class serve` and `labtool class links`."""
+"""Implements `labtool class serve` and `labtool class links`.
+
+A link consists of the server's origin and a secret token. Both are stored with the class.
+"""
 
 from __future__ import annotations
 
@@ -93,11 +96,12 @@ def serve(
         router = ClassServer(name, endpoint, provider, language, xterm.ensure(console))
         sockets = endpoint.bind(_last_port(classroom) if port is None else port)
         port = sockets[0].getsockname()[1]
+        # Behind a proxy, the students' applications share the next port.
         app_sockets = endpoint.bind(min(port + 1, site.MAX_PORT)) if endpoint.app_url else []
         origin = endpoint.url or endpoint.origin(port)
+        # The next run reads the port from the origin, unless that is a proxy's URL.
         address = address.model_copy(update={"port": port if endpoint.url else None})
-        for offset, url in enumerate(filter(None, (endpoint.url, endpoint.app_url))):
-            console.info(f"The proxy must forward {url} to {endpoint.origin(port + offset)}.")
+        _show_proxy_routes(endpoint, port, console)
         if classroom.origin not in {"", origin}:
             console.warn(f"the links have changed: they started with {classroom.origin}")
         classroom = record.update_fields(name, origin=origin, address=address)
@@ -105,6 +109,12 @@ def serve(
         asyncio.run(_run(router, endpoint, sockets, app_sockets))
     if not record.file(name).exists():
         console.info(f"Class {name} was deleted.")
+
+
+def _show_proxy_routes(endpoint: site.Site, first_port: int, console: Console) -> None:
+    public_urls = [url for url in (endpoint.url, endpoint.app_url) if url]
+    for port, url in enumerate(public_urls, start=first_port):
+        console.info(f"The proxy must forward {url} to {endpoint.origin(port)}.")
 
 
 def _announce(name: str, classroom: Classroom, console: Console, *, service: bool) -> None:

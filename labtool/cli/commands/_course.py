@@ -1,4 +1,8 @@
-"""Implements the `labtool scenario` commands for scenarios in Killercoda's format."""
+"""Implements the `labtool scenario` commands for scenarios in Killercoda's format.
+
+A scenario is a series of pages: an intro, steps that may have a check, and a closing page. A lesson
+is a built-in scenario. A gap is something that a scenario may need and the lab lacks.
+"""
 
 from __future__ import annotations
 
@@ -117,7 +121,7 @@ class Player:
             lacking = gaps.find(topology, provider, scenario)
         elif scenario.lesson and (text := course.question(topology, provider, scenario)):
             self.console.confirm(text, yes=yes)
-        yes = yes or bool(scenario.lesson)  # a lesson's scripts are labtool's own
+        is_trusted = yes or bool(scenario.lesson)  # a lesson's scripts are labtool's own
         if show:
             for warning in scenario.warnings:
                 self.console.warn(warning)
@@ -127,12 +131,10 @@ class Player:
         self.console.confirm(
             f"The scripts of {scenario.id} run as root on lab {topology.name}, and a node is "
             "not a security boundary. Run them?",
-            yes=yes,
+            yes=is_trusted,
         )
-        if block_network is None and not yes:
-            self.console.info(f"labtool can block outside network access. {offline.LIMITS}")
-            needs_network = any(gap.kind in {"images", "downloads"} for gap in lacking)
-            block_network = click.confirm("Block it?", default=not needs_network, err=True)
+        if block_network is None and not is_trusted:
+            block_network = self._ask_to_block_network(lacking)
         play.start(
             topology,
             provider,
@@ -144,6 +146,11 @@ class Player:
         if show:
             self._open_first_step(scenario)
             self._finish(gaps=[asdict(gap) for gap in lacking])
+
+    def _ask_to_block_network(self, lacking: list[gaps.Gap]) -> bool:
+        self.console.info(f"labtool can block outside network access. {offline.LIMITS}")
+        needs_network = any(gap.kind in {"images", "downloads"} for gap in lacking)
+        return click.confirm("Block it?", default=not needs_network, err=True)
 
     def _open_first_step(self, scenario: Scenario) -> None:
         """Open the pages up to the first step, or the first page if there are no steps."""

@@ -51,7 +51,8 @@ class Tour:
         running = self._course.find(attempt.scenario.id) if attempt else None
         lesson = requested or running or self._course.suggested(self._topology, self._provider)
         try:
-            if not (attempt and attempt.began and lesson == running):
+            resumes = attempt and attempt.began and lesson == running
+            if not resumes:
                 self._start(lesson)
             self._open(None)
             self._print(_INSTRUCTIONS, "yellow")
@@ -85,6 +86,7 @@ class Tour:
         play.start(self._topology, self._provider, lesson, self._console, language=self._language)
 
     def _open(self, name: str | None, *, expand: bool = False) -> None:
+        """Show a page, or the current one if `name` is None. `expand` reveals its answers."""
         self._show(play.open_page(Runner(self._topology, self._provider), name), expand=expand)
 
     def _show(self, opened: play.Opened, *, expand: bool = False) -> None:
@@ -119,6 +121,7 @@ class Tour:
         if opened:
             self._show(opened)
         elif next_lesson := self._course.following(self._topology, number):
+            # Lessons are numbered from 1, so these are the ones between this and the next.
             self._print_skipped(self._course.lessons[number : next_lesson.lesson - 1])
             self._start(next_lesson)
             self._open(None)

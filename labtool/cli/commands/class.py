@@ -1,4 +1,8 @@
-"""labtool class: Run a class with one lab and one link per student."""
+"""labtool class: Run a class with one lab and one link per student.
+
+The labs run on this computer, or on the class's hosts, where `remote` repeats the command over SSH.
+There, `classroom.share` is set, because a host stores only its own part of the class.
+"""
 
 # ruff: noqa: N999 - a command's module has the command's name
 from __future__ import annotations

@@ -1,4 +1,9 @@
-"""labtool create: Create a lab, or update it to match the configuration."""
+"""labtool create: Create a lab, or update it to match the configuration.
+
+`spec_from_options` merges the options with a file or a course into a `LabSpec`, and
+`lifecycle.create` builds it. A file may come from anyone, so the user must approve its code and its
+settings that point outside the lab. Without a console, building the spec prints and asks nothing.
+"""
 
 from __future__ import annotations
 
@@ -307,6 +312,7 @@ def _spec_for_course(
     course = catalog.load(options["course"])
     defaults = lab_config.values(course)
     spec = lab_yaml.build(defaults | values)
+    # Add-ons are combined, not replaced, so build the spec again with both lists.
     addons = tuple(dict.fromkeys((*defaults["addons"], *spec.addons)))
     spec = lab_yaml.build(defaults | values | {"addons": addons})
     if console is None:

@@ -87,7 +87,11 @@ def _select_labs(
     if everything:
         return deletable
     if name is None:
-        return sorted(own_names) if len(own_names) < 2 else [_labs.find(None)[0].name]  # noqa: PLR2004
+        if len(own_names) <= 1:
+            return sorted(own_names)
+        # The other names may be only remnants. This raises if there are several labs.
+        topology, _ = _labs.find(None)
+        return [topology.name]
     if name in foreign_owners and not others:
         raise UsageError(
             f"lab {name} is {foreign_owners[name]}",

@@ -28,7 +28,9 @@ from labtool.diagnosis.workloads.names import in_namespace
 from labtool.diagnosis.workloads.reader import LabReader
 from labtool.errors import UsageError
 from labtool.model.kubeconfig.namespace import default_namespace
+from labtool.model.plan.topology import Topology
 from labtool.model.state import lab
+from labtool.provision.providers import NodeAccess
 from labtool.training.scenarios import phrases
 
 _EXAMPLE = "labtool explain service/web"
@@ -110,6 +112,18 @@ def command(  # noqa: PLR0913 - one per option
     if topology.is_lab and not namespace:
         namespace = default_namespace(lab.kubeconfig(topology), topology.context, console.warn)
     target = chain.ObjectTarget(kind, namespace or "default", name, client or "")
+    return _explain_object(console, topology, provider, target, as_json=as_json)
+
+
+def _explain_object(
+    console: Console,
+    topology: Topology,
+    provider: NodeAccess,
+    target: chain.ObjectTarget,
+    *,
+    as_json: bool,
+) -> int:
+    """Print what an object depends on, up to the first link that fails. Return the exit code."""
     with (
         _causes.reporting_quorum_loss(topology, provider),
         console.step("Follow the links", summary=False),
@@ -136,6 +150,8 @@ def command(  # noqa: PLR0913 - one per option
 def parse(args: tuple[str, ...]) -> tuple[str | None, str, str]:
     """Return the lab, the kind, and the name. A component has no kind.
 
+    After an optional lab, the accepted forms are `pod/web`, `pod web` and `etcd`.
+
     Raises:
         UsageError: the arguments have none of the accepted forms.
     """
@@ -148,7 +164,7 @@ def parse(args: tuple[str, ...]) -> tuple[str | None, str, str]:
         if len(before) > 1 or before[0] not in {topology.name for topology in lab.known()}:
             kind = before.pop()
     elif chain.plural_of(name):
-        kind, name = name, ""
+        kind, name = name, ""  # a kind without a name, which is rejected below
     if len(before) > 1 or kind == "":
         raise UsageError("expected one component or object", next_step=_EXAMPLE)
     if kind is not None and (not name or "/" in name):

@@ -1,4 +1,9 @@
-"""labtool learn: Work through scenarios interactively."""
+"""labtool learn: Work through scenarios interactively.
+
+There are two modes, both driven by single keys. `_Practice` shows one exam scenario at a time, and
+`_tour.Tour` steps through the lessons of a built-in course. A beginner can switch from the first to
+the second.
+"""
 
 from __future__ import annotations
 
@@ -16,6 +21,7 @@ from labtool.model.plan.topology import Topology
 from labtool.operations import lookup
 from labtool.training.courses import attempts as course_attempts
 from labtool.training.courses import lessons
+from labtool.training.courses.built_in import BuiltInCourse
 from labtool.training.scenarios import (
     attempts,
     curriculum,
@@ -86,9 +92,7 @@ def command(  # noqa: PLR0913 - one per option
     language = phrases.language(lang)
     name = rest[0] if rest else ""
     resumes_lesson = not name and course_attempts.current_lesson(topology.name)
-    course = lessons.course_of(name) if name or guided else lessons.course_for(topology)
-    if by_hand:
-        course = lessons.BY_HAND
+    course = _select_course(topology, name, guided=guided, by_hand=by_hand)
     wants_course = guided or by_hand
     if not console.interactive:
         first_lesson = f"labtool scenario start {topology.name} {course.name}/1"
@@ -97,22 +101,34 @@ def command(  # noqa: PLR0913 - one per option
             next_step=first_lesson if wants_course else "labtool scenario list",
         )
     is_lesson = wants_course or name.startswith(lessons.PREFIXES) or resumes_lesson
-    if not is_lesson:
-        screen = _Practice(console, topology, extra_dirs, language)
-        scenario = library.find(name, extra_dirs) if name else None
-        screen.open(scenario, certification, weakest=weakest)
-        wants_tour = _practice(screen)
-        if not wants_tour:
-            return
-        name = ""
-    elif certification or weakest:
+    if is_lesson and (certification or weakest):
         raise UsageError(
             "--series, --exam and --weakest do not apply to lessons",
             next_step=f"omit them, or end the lesson: labtool scenario reset {topology.name}",
         )
-    exam.reject_help(topology)
-    player = _tour.Tour(console, topology, provider, language, course)
-    player.run(course.find(name) if name else None, _read_key)
+
+    def take_course(lesson_name: str = "") -> None:
+        exam.reject_help(topology)
+        player = _tour.Tour(console, topology, provider, language, course)
+        player.run(course.find(lesson_name) if lesson_name else None, _read_key)
+
+    if is_lesson:
+        take_course(name)
+        return
+    screen = _Practice(console, topology, extra_dirs, language)
+    scenario = library.find(name, extra_dirs) if name else None
+    screen.open(scenario, certification, weakest=weakest)
+    wants_tour = _practice(screen)
+    if wants_tour:
+        take_course()
+
+
+def _select_course(topology: Topology, name: str, *, guided: bool, by_hand: bool) -> BuiltInCourse:
+    if by_hand:
+        return lessons.BY_HAND
+    if name or guided:
+        return lessons.course_of(name)  # without a name, this is the tour
+    return lessons.course_for(topology)
 
 
 def _practice(screen: _Practice) -> bool:
@@ -162,16 +178,20 @@ class _Practice:
         self._exam = certification or default
         self._weak = self._weak_competencies() if weakest else []
         if attempt and not attempt.began:  # setup was interrupted
-            play.reset(self._topology, self._provider, attempt, self._console)
-            requested, attempt = attempt.scenario, None
-        if attempt is None:
+            self._restart(attempt)
+        elif attempt is None:
             self._start(requested or self._next_scenario())
         self._draw()
 
     def handle_key(self, key: str) -> bool:
         """Handle a key press, and return False to quit."""
-        handler = {"c": self._check, "h": self._hint, "s": self._solution, "x": self._restart,
-                "n": self._advance}.get(key)  # fmt: skip
+        handler = {
+            "c": self._check,
+            "h": self._hint,
+            "s": self._solution,
+            "x": self._restart,
+            "n": self._advance,
+        }.get(key)
         if key in {"q", ""}:
             return False
         if handler is None:

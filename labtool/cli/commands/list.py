@@ -59,9 +59,9 @@ def command(console: Console, as_json: bool) -> None:  # noqa: FBT001
         return
     cells = []
     for row in rows:
-        *leading_columns, _saves, _unfinished, user = row.values()
+        facts = [str(row[key]) for key in ("name", "state", "nodes", "kubernetes", "subnet", "api")]
         saves = ", ".join(catalog.names(str(row["name"]))) or "-"
-        cells.append((*map(str, leading_columns), saves, str(user) or "unknown"))
+        cells.append((*facts, saves, str(row["owner"]) or "unknown"))
     titles = ("lab", "state", "nodes", "kubernetes", "subnet", "api", "saves", "owner")
     console.show(table(titles, cells))
     for row in rows:

@@ -35,6 +35,7 @@ def list_command(console: Console, lab: str | None, *, as_json: bool) -> None:
         saves += readable
         for name in sorted({*catalog.names(lab_name)} - {save.name for save in readable}):
             try:
+                # This save is unreadable. Read it again for the error that says why.
                 catalog.find(lab_name, name)
             except UsageError as error:
                 console.warn(error.what)

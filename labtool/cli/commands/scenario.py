@@ -1,4 +1,9 @@
-"""labtool scenario: Practice with build tasks and troubleshooting scenarios."""
+"""labtool scenario: Practice with build tasks and troubleshooting scenarios.
+
+There are two formats. A scenario.yaml, such as a built-in scenario, is one task with checks, hints
+and solutions, which `play` runs. A course's scenario or a lesson is a series of steps in
+Killercoda's format, which `_course.Player` runs. An attempt is the stored state of a running one.
+"""
 
 from __future__ import annotations
 

@@ -92,8 +92,10 @@ def _split(args: list[str]) -> tuple[str | None, str, list[str]]:
     nodes = {name for topology in labs for n in topology.nodes for name in (n.name, n.machine)}
     nodes |= {default for topology in labs for default in topology.node_names}
     # The first of several arguments is a lab, unless it names a node and no lab.
-    has_lab = len(before) > 1 and before[0] not in nodes - {topology.name for topology in labs}
+    is_lab = before[0] in {topology.name for topology in labs}
+    has_lab = len(before) > 1 and (is_lab or before[0] not in nodes)
     name = before.pop(0) if has_lab else None
-    node, *start = before
+    node, *command_start = before
     # After the start of a command, as in `kubectl exec web -- ls`, the dashes are part of it.
-    return name, node, [*start, *(["--"] if start and after else []), *after]
+    dashes = ["--"] if command_start and after else []
+    return name, node, [*command_start, *dashes, *after]

@@ -1,4 +1,8 @@
-"""labtool status: Show the status of a lab's nodes and components."""
+"""labtool status: Show the status of a lab's nodes and components.
+
+One inspection of the nodes and the API yields an observation (what was seen) and a diagnosis (the
+likely causes). --watch repeats a lighter inspection, without a diagnosis.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +28,7 @@ from labtool.errors import UsageError
 from labtool.model.plan.components import CONTROL_PLANE
 from labtool.model.plan.topology import Topology
 from labtool.model.state import lab, operations
-from labtool.provision.providers import Provider
+from labtool.provision.providers import NodeAccess, Provider
 
 _PAUSE_SECONDS = 1.0
 _NO_CLUSTER = "not initialized"
@@ -77,6 +81,14 @@ def command(
         with suppress(KeyboardInterrupt):
             _watch(console, topology.name, as_json=as_json)
         return
+    passed = _show_once(console, topology, provider, as_json=as_json, strict=strict)
+    click.get_current_context().exit(0 if passed else 1)
+
+
+def _show_once(
+    console: Console, topology: Topology, provider: NodeAccess, *, as_json: bool, strict: bool
+) -> bool:
+    """Inspect the cluster, print its status, and return whether the command succeeds."""
     from labtool.diagnosis.root_cause import examine, summary  # noqa: PLC0415 - slow to import
 
     with console.step("Inspect the nodes", summary=False):
@@ -89,19 +101,18 @@ def command(
     state = lab_state(topology, observation.states)
     failures = ", ".join(summary.control_plane_failures(topology, observation))
     looks_healthy = api == "ready" and not (diagnosis.causes or observation.unobserved)
+    # A component is down, but the diagnosis does not say why.
     if failures and looks_healthy:
         console.warn(f"{failures}; to find the cause, run: {commands.further_checks(topology)}")
     gaps = list(summary.not_observed(topology, observation))
+
     if as_json:
         status = {"lab": topology.name, "state": state, "api": api, "nodes": rows}
         status |= {"unfinished": unfinished, "not_observed": gaps}
         console.data(status | asdict(diagnosis))
     else:
         _causes.show(console, topology, diagnosis.causes)
-        # `kubeadm upgrade` does not change the version that labtool recorded.
-        is_recorded = topology.is_lab and topology.creates_cluster
-        running = blank.connect(topology, provider) if is_recorded else None
-        console.show(_headline(running or topology, state, api))
+        console.show(_headline(_with_running_version(topology, provider), state, api))
         console.show(_table(rows))
         for line in display.note_lines(topology.selector, diagnosis.notes):
             console.progress_line(line)
@@ -109,10 +120,18 @@ def command(
             console.info(f"Not observed: {'; '.join(gaps)}")
         elif looks_healthy and not failures:
             console.info(display.scope(topology.name))
+
     is_incomplete = observation.unobserved or summary.unread_queries(observation)
     is_up = api == "ready" and all(map(_is_node_up, rows)) and not failures
     fails_strict = strict and (diagnosis.causes or is_incomplete)
-    click.get_current_context().exit(0 if is_up and not fails_strict else 1)
+    return is_up and not fails_strict
+
+
+def _with_running_version(topology: Topology, provider: NodeAccess) -> Topology:
+    """Ask a lab for its version, because `kubeadm upgrade` does not change the recorded one."""
+    if topology.is_lab and topology.creates_cluster:
+        return blank.connect(topology, provider) or topology
+    return topology
 
 
 def _is_node_up(row: dict[str, str]) -> bool:
@@ -124,6 +143,7 @@ def _check_lab(
 ) -> list[dict[str, Any]]:
     """Report problems with a lab's state, and return its unfinished operations."""
     if observation.api and observation.api.error:
+        # Missing keys would explain the error, so raise that instead.
         lab.require_keys(topology)
     _labs.warn_if_removed(console, topology, provider)
     unfinished = operations.unfinished(topology.name)
@@ -239,13 +259,18 @@ def _render(topology: Topology, status: dict[str, Any]) -> Group:
     ]
     parts += ["", _grid(("master", *CONTROL_PLANE), components)]
     parts += ["", _grid(("etcd", "role", "revision", "term", "MB", "alarms"), members)]
-    # Print one table for all load balancers that report the same backend states.
-    proxies: dict[tuple[tuple[str, str], ...], list[str]] = {}
-    for name, masters in status["backends"].items():
-        proxies.setdefault(tuple(masters.items()), []).append(name)
-    for backends, names in proxies.items():
-        parts += ["", _grid((", ".join(names), "backend"), backends or [("-", "no answer")])]
+    for backend_table in _backend_tables(status["backends"]):
+        parts += ["", backend_table]
     return Group(*parts)
+
+
+def _backend_tables(states_by_balancer: dict[str, dict[str, str]]) -> Iterable[Table]:
+    """Yield one table for all load balancers that report the same backend states."""
+    balancers_by_rows: dict[tuple[tuple[str, str], ...], list[str]] = {}
+    for name, states in states_by_balancer.items():
+        balancers_by_rows.setdefault(tuple(states.items()), []).append(name)
+    for rows, names in balancers_by_rows.items():
+        yield _grid((", ".join(names), "backend"), rows or [("-", "no answer")])
 
 
 def _member_stats(member: dict[str, Any]) -> tuple[str, str, str]:

@@ -111,6 +111,8 @@ class CheckApi:
             reason = str(error).partition("\n")[0]
             raise CheckFailed(f"cannot read the lab's kubeconfig: {reason}") from error
 
+    # --- requests, and the detection of an outage -----------------------------
+
     @property
     def reachable(self) -> bool:
         """Whether no outage of the API has been confirmed."""
@@ -193,6 +195,8 @@ class CheckApi:
             raise ApiRejected(method, path, reply.status_code, message, retried=bool(retried))
         return reply
 
+    # --- objects and logs -----------------------------------------------------
+
     def get(self, path: str) -> Json:
         """Read one object or a list."""
         return self.call("GET", path)
@@ -261,6 +265,8 @@ class CheckApi:
             if error.status == HTTPStatus.INTERNAL_SERVER_ERROR:
                 error.subject = Part(KUBELET, pod["spec"].get("nodeName", ""))
             raise
+
+    # --- streams to pods ------------------------------------------------------
 
     def execute(self, pod_path: str, argv: list[str]) -> str:
         """Run a command in a pod, like `kubectl exec`, and return its output.

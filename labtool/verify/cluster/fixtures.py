@@ -89,6 +89,7 @@ class Cluster(ObjectManager):
 
     def start(self) -> None:
         """Start creating the test objects in the background."""
+        # Waits and API requests get more time while the pods are starting.
         BUDGET.is_busy = self._pods_are_starting
         self.api.is_busy = lambda: self._progress.seen_within(self._quiet_seconds)
         super().start()
@@ -119,6 +120,7 @@ class Cluster(ObjectManager):
         """
         self.wait_until_created()
         patience = self.topology.patience
+        # Divide by `patience`, because `poll` multiplies its timeout by it.
         remaining = max(self._created_at + seconds * patience - time.monotonic(), 0.5) / patience
 
         pod = poll(
@@ -190,6 +192,7 @@ class Cluster(ObjectManager):
             nodes: consider only pods on these nodes, or all pods if empty.
         """
         bodies = (body for name in uses for _, body in manifests.SETS[name](self.topology))
+        # A pod has the name of its object, with a suffix if a controller created it.
         prefixes = tuple(f"{body['metadata']['name']}-" for body in bodies)
         for name, pod in self.pods().items():
             on_node = not nodes or pod["spec"].get("nodeName") in nodes

@@ -12,6 +12,7 @@ from collections.abc import Collection, Iterable
 from concurrent import futures
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import suppress
+from typing import NamedTuple
 
 from labtool import parallel
 from labtool.diagnosis.root_cause.model import Kind
@@ -34,6 +35,14 @@ _WEBHOOK_TIMEOUT = re.compile(r"failed calling webhook .*deadline exceeded")
 START_SECONDS = 4.0
 # How long cleanup waits for creation to stop.
 STOP_SECONDS = 5.0
+
+
+class _PlannedObject(NamedTuple):
+    """An object to create, with its set and the API path to which it is posted."""
+
+    set_name: str
+    path: str
+    body: Json
 
 
 class ObjectRejected(CheckFailed):
@@ -79,8 +88,11 @@ class ObjectManager:
         self._slow = topology.patience > 1
         self._create_seconds = CREATE_SECONDS * topology.patience * (2 if self._slow else 1)
         self._started_at = 0.0
+        # What admission changed, by the object's API path and name.
         self._mutations: dict[tuple[str, str], str] = {}
+        # The first rejection in each set.
         self._rejected: dict[str, ObjectRejected] = {}
+        # By kind of object. Further objects of that kind fail without a request.
         self._webhook_timeouts: dict[str, ApiRejected] = {}
 
     def start(self) -> None:
@@ -151,78 +163,91 @@ class ObjectManager:
         self._needs_cleanup = True
         for path, body in [*manifests.namespaces(), *manifests.accounts()]:
             self._create(path, body)
-        # The pods of the slowest checks come first.
-        manifests_to_create = [
-            (n, *item) for n in self._uses for item in manifests.SETS[n](self.topology)
-        ]
-        with suppress(CheckFailed):  # the checks report a fault of the API
-            cpu = cpu_requests.per_pod(self.api, (body for *_, body in manifests_to_create))
-            manifests_to_create = [
-                (name, path, cpu_requests.added(body, cpu))
-                for name, path, body in manifests_to_create
-            ]
+        objects = self._plan()
         if self._slow:
-            self._create_sequentially(manifests_to_create)
+            self._create_sequentially(objects)
         else:
             with ThreadPoolExecutor(4) as pool:
-                list(pool.map(lambda item: self._create_in_set(*item), manifests_to_create))
+                list(pool.map(self._create_in_set, objects))
         self._created_at = time.monotonic()
 
-    def _create_in_set(self, name: str, path: str, body: Json) -> bool:
+    def _plan(self) -> list[_PlannedObject]:
+        """Return the objects of all sets, with CPU requests if the API can be asked for them."""
+        # The pods of the slowest checks come first.
+        objects = [
+            _PlannedObject(name, path, body)
+            for name in self._uses
+            for path, body in manifests.SETS[name](self.topology)
+        ]
+        try:
+            cpu = cpu_requests.per_pod(self.api, (item.body for item in objects))
+            return [item._replace(body=cpu_requests.added(item.body, cpu)) for item in objects]
+        except CheckFailed:  # the checks report a fault of the API
+            return objects
+
+    def _create_in_set(self, item: _PlannedObject) -> bool:
         """Create an object of a set. A rejection fails only the checks that use that set."""
         try:
-            self._create(path, avoid(body, self.off))
+            self._create(item.path, avoid(item.body, self.off))
         except ObjectRejected as rejection:
-            self._rejected.setdefault(name, rejection)
+            self._rejected.setdefault(item.set_name, rejection)
             return False
         return True
 
-    def _create_sequentially(self, objects: Iterable[tuple[str, str, Json]]) -> None:
+    def _create_sequentially(self, objects: Iterable[_PlannedObject]) -> None:
         """Create the objects one at a time, giving each pod time to start.
 
         On slow nodes, pods that start together all exceed the kubelet's timeout.
         """
-        for name, path, body in objects:
-            is_created = self._create_in_set(name, path, body)
-            if not is_created or body["kind"] != "Pod":
-                continue
-            deadline = time.monotonic() + START_SECONDS * self.topology.patience
-            pod = f"{CORE}/pods/{body['metadata']['name']}"
-            while time.monotonic() < deadline:
-                if self.api.get(pod)["status"]["phase"] != "Pending":
-                    break
-                time.sleep(STEP * self.topology.patience)
+        for item in objects:
+            is_created = self._create_in_set(item)
+            if is_created and item.body["kind"] == "Pod":
+                self._wait_while_pending(item.body["metadata"]["name"])
+
+    def _wait_while_pending(self, pod: str) -> None:
+        deadline = time.monotonic() + START_SECONDS * self.topology.patience
+        while time.monotonic() < deadline:
+            if self.api.get(f"{CORE}/pods/{pod}")["status"]["phase"] != "Pending":
+                return
+            time.sleep(STEP * self.topology.patience)
 
     def _create(self, path: str, body: Json) -> None:
         """Create an object, and retry if the API server is busy."""
-        for tries_left in (2, 1, 0):
-            if self._stopped:
-                raise CheckFailed("verify was interrupted")
-            # A hanging webhook costs 10 s per object, which is minutes for dozens of pods.
-            if webhook_error := self._webhook_timeouts.get(body["kind"]):
-                raise ObjectRejected(body, webhook_error)
+        for is_last_try in (False, False, True):
+            self._require_worth_trying(body)
             try:
-                if change := admission.describe_mutation(body, self.api.create(path, body)):
-                    self._mutations[path, body["metadata"]["name"]] = change
+                stored = self.api.create(path, body)
             except CheckFailed as error:
-                status = _effective_status(error)
-                if status == CONFLICT:
-                    return
-                # A failed webhook call returns 500. Retry, because the webhook may be starting.
-                may_retry_webhook = tries_left and not self._webhook_timeouts
-                webhook_failed = "webhook" in error.got and not may_retry_webhook
-                is_rejection = status < SERVER_ERROR or webhook_failed
-                if isinstance(error, ApiRejected) and is_rejection:
-                    raise self._rejection(body, error) from error
-                if not tries_left or not self.api.reachable:
+                if _effective_status(error) == CONFLICT:
+                    return  # it already exists
+                if isinstance(error, ApiRejected):
+                    self._raise_if_rejected(body, error, is_last_try=is_last_try)
+                if is_last_try or not self.api.reachable:
                     raise
             else:
+                self._record_mutation(path, body, stored)
                 return
 
-    def _rejection(self, body: Json, error: ApiRejected) -> ObjectRejected:
-        if _WEBHOOK_TIMEOUT.search(error.message):
-            self._webhook_timeouts[body["kind"]] = error
-        return ObjectRejected(body, error)
+    def _require_worth_trying(self, body: Json) -> None:
+        if self._stopped:
+            raise CheckFailed("verify was interrupted")
+        # A hanging webhook costs 10 s per object, which is minutes for dozens of pods.
+        if webhook_error := self._webhook_timeouts.get(body["kind"]):
+            raise ObjectRejected(body, webhook_error)
+
+    def _raise_if_rejected(self, body: Json, error: ApiRejected, *, is_last_try: bool) -> None:
+        """Raise `ObjectRejected` for a client error, or for a webhook that keeps failing."""
+        is_client_error = _effective_status(error) < SERVER_ERROR
+        # A failed webhook call returns 500. It may only be starting, unless one has timed out.
+        webhook_is_broken = "webhook" in error.got and (is_last_try or self._webhook_timeouts)
+        if is_client_error or webhook_is_broken:
+            if _WEBHOOK_TIMEOUT.search(error.message):
+                self._webhook_timeouts[body["kind"]] = error
+            raise ObjectRejected(body, error) from error
+
+    def _record_mutation(self, path: str, sent: Json, stored: Json) -> None:
+        if change := admission.describe_mutation(sent, stored):
+            self._mutations[path, sent["metadata"]["name"]] = change
 
 
 def _effective_status(error: CheckFailed) -> int:

@@ -19,6 +19,7 @@ from contextlib import nullcontext, suppress
 from functools import cached_property
 from typing import Any, cast
 
+from testinfra.backend.base import CommandResult
 from testinfra.host import Host
 
 from labtool import parallel
@@ -52,19 +53,24 @@ def run_probe(topology: Topology, node: Node, probe_jobs: Jobs) -> dict[str, Any
         line = f"echo {base64.b64encode(line.encode()).decode()} | base64 -d | sh"
     # SSH hosts have their own CPUs.
     with _PROBE_SLOTS if topology.capabilities(node).has_container else nullcontext():
-        # `docker exec` occasionally loses output (github.com/moby/moby/issues/27289).
-        for _ in range(2):
-            # the delay until the command starts limits the clock check's accuracy
-            sent = time.time()
-            result = run(host_of(topology, node).backend, line)
-            if result.rc != 0 or str(result.stdout).endswith("}\n"):
-                break
+        result, sent = _run_until_complete(topology, node, line)
     if result.rc != 0:
         raise unreachable(node, "\n".join(str(result.stderr).strip().splitlines()[-4:]))
     results = cast("dict[str, Any]", json.loads(str(result.stdout)))
     if "clock" in results:
         results["clock"] |= {"sent": sent, "received": time.time()}
     return results
+
+
+def _run_until_complete(topology: Topology, node: Node, line: str) -> tuple[CommandResult, float]:
+    """Run the probe, twice if its JSON is cut off. Also return the start, for the clock check."""
+    # `docker exec` occasionally loses output (github.com/moby/moby/issues/27289).
+    for _ in range(2):
+        sent = time.time()
+        result = run(host_of(topology, node).backend, line)
+        if result.rc != 0 or str(result.stdout).endswith("}\n"):
+            break
+    return result, sent
 
 
 class ProbeRun:
@@ -176,7 +182,7 @@ class NodeView(Inspected):
 
     def _probe_run(self, key: str) -> ProbeRun:
         """Return the probe that runs a job with the node's actual settings."""
-        running = self.running
+        running = self.running  # this also fills `_adjusted_jobs`
         if key not in self._adjusted_jobs:
             return self._probe_runs[key]
         with self._lock:

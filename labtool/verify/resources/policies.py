@@ -49,17 +49,17 @@ BY_PORT = PortPair(8040, NO_RULE)
 
 def objects(topology: Topology) -> Manifests:
     """Return the policies, followed by the pods that they select."""
-    last_node = topology.cluster_nodes[-1].name
+    nodes = [node.name for node in topology.cluster_nodes]
+    # The pod is ready only if the kubelet can reach a port that is closed to all pods.
+    readiness = {"tcpSocket": {"port": NO_RULE}, "periodSeconds": 1}
     return [
         _policy(GUARDED, ingress=_ingress(topology), egress=[_rule(HTTP, "to", _pods("probe"))]),
         (POLICIES, isolation()),
-        *(_server(topology, pod_on(GUARDED, n.name), GUARDED, n.name)
-          for n in topology.cluster_nodes),
-        # The pod is ready only if the kubelet can reach a port that is closed to all pods.
-        _server(topology, ISOLATED, ISOLATED, last_node, container_readinessProbe={
-            "tcpSocket": {"port": NO_RULE}, "periodSeconds": 1,
-        }),
-    ]  # fmt: skip
+        *(_server(topology, pod_on(GUARDED, node), app=GUARDED, node=node) for node in nodes),
+        _server(
+            topology, ISOLATED, app=ISOLATED, node=nodes[-1], container_readinessProbe=readiness
+        ),
+    ]
 
 
 def isolation() -> Json:

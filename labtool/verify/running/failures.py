@@ -54,15 +54,22 @@ class Failures:
             node_name = row.nodes[0]
             retry = f"labtool verify {lab} '{row.id}'"
             next_step = f"labtool kubectl {lab} -- get pods --all-namespaces; then {retry}"
-            return Failure(str(error), "", node_name, failed.tried, failed.got, next_step=next_step)
+            return Failure(
+                str(error),
+                component="",
+                node=node_name,
+                tried=failed.tried,
+                got=failed.got,
+                next_step=next_step,
+            )
         # Prefer the node that the error names, then the target of a pair, then its source.
         node, log = self._log(component, [failed.node, *reversed(row.nodes)])
         # testinfra asserts that its commands succeed.
-        is_assertion = isinstance(error, AssertionError)
+        what = str(error)
+        if not isinstance(error, AssertionError):
+            what = f"internal error in the check: {type(error).__name__}: {error}"
         return Failure(
-            what=str(error)
-            if is_assertion
-            else f"internal error in the check: {type(error).__name__}: {error}",
+            what=what,
             component=component,
             node=node.name if node else "",
             tried=failed.tried,

@@ -108,12 +108,18 @@ def _wait_and_report(verify_session: Session, row: Row) -> None:
         seconds, failure = verify_session.outcome(row), None
     except Exception as error:  # noqa: BLE001 - any error is the check's result
         if verify_session.queue_retry(row, error):
-            lines = (text.partition("\n")[0] for text in (str(error), getattr(error, "got", "")))
-            verify_session.emit("first_error", id=row.id, what=": ".join(filter(None, lines))[:400])
+            verify_session.emit("first_error", id=row.id, what=_one_line(error))
             return
         seconds = getattr(error, "seconds", 0.0)
         failure = asdict(verify_session.failures.describe(row, error))
     verify_session.emit("result", id=row.id, seconds=round(seconds, 3), failure=failure)
+
+
+def _one_line(error: Exception) -> str:
+    """Return the first lines of a failure's message and of its evidence."""
+    texts = (str(error), getattr(error, "got", ""))
+    first_lines = [text.partition("\n")[0] for text in texts]
+    return ": ".join(filter(None, first_lines))[:400]
 
 
 def pytest_sessionfinish(session: pytest.Session) -> None:

@@ -90,18 +90,21 @@ def run(  # noqa: PLR0913 - one parameter per CLI option
     collector = _ResultCollector(console, rows, show_all=show_all)
     with verify_lock(topology.name), console.step(f"Verify {topology.name}", summary=False) as step:
         stopped = _stopped_nodes(topology)
-        observed: Future[Observation] | None = None
+        early_observation: Future[Observation] | None = None
         for batch in batches:
             for event in _events(topology, batch, stopped, console):
                 collector.handle(event, step)
-                if observed is None and sum(r.passed for r in collector.results) == len(rows):
+                if early_observation is None and collector.passed_count == len(rows):
                     # Look for notes while the child deletes its test objects. After a failure,
                     # that would disturb the observation.
-                    observed = parallel.start(_observe_after, topology, collector.results)
+                    early_observation = parallel.start(_observe_after, topology, collector.results)
         for tests in selected.tests:
             for result in tests.run(topology, selected.nodes, _describe_stopped(stopped)):
                 collector.add(result)
-        observation = observed.result() if observed else _observe_after(topology, collector.results)
+        if early_observation:
+            observation = early_observation.result()
+        else:
+            observation = _observe_after(topology, collector.results)
     results = _in_order(collector.results, rows)
     run_report = Report(
         lab=topology.name,
@@ -288,6 +291,11 @@ class _ResultCollector:
         self._console = console
         self._rows = {row.id: row for row in rows}
         self._show_all = show_all
+
+    @property
+    def passed_count(self) -> int:
+        """The number of rows that have passed so far."""
+        return sum(result.passed for result in self.results)
 
     @property
     def passed_on_retry(self) -> dict[str, str]:

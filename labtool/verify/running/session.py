@@ -147,9 +147,11 @@ class Session:
         try:
             function(**{name: arguments.value(name, row) for name in self._parameters(row)})
         except CheckFailed as error:
-            # This is decided only after a failure, so that passing checks wait for no other node.
+            # A check passes if the user disabled its feature by hand. This is decided only after a
+            # failure, so that passing checks wait for no other node.
             if not is_disabled(row, arguments):
                 if isinstance(error, CheckTimeout) and uses and arguments.cluster is not None:
+                    # A pod that could not start is a more useful failure than a timeout.
                     arguments.cluster.expect_started(uses, row.nodes)
                 raise
         return time.monotonic() - started_at

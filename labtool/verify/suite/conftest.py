@@ -43,7 +43,6 @@ def pytest_configure(config: pytest.Config) -> None:
     # With no selectors and no user tests, this selects all built-in checks.
     selection = runner.resolve_selection(topology, (), ())
     rows = {row.id for row in selection.rows if names.issuperset(row.nodes or all_names)}
-    # An Instructions holds the instructions for a run: the lab and the IDs of the rows.
     config.stash[plugin.SESSION_KEY] = Session(Instructions(selection.topology, rows))
     config.pluginmanager.register(plugin)
 
@@ -77,6 +76,7 @@ def _identify(host: Host) -> tuple[Topology, Node]:
     if uid != "0":
         raise LabtoolError(f"the checks need root on {name}; add --sudo")
     matches = [(t, node) for t in lab.known() for node in t.nodes if node.address in addresses]
+    # If several labs have this address, the host's name decides.
     matches = [(t, node) for t, node in matches if node.machine == host.backend.hostname] or matches
     if len(matches) != 1:
         raise LabtoolError(

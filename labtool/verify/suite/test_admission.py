@@ -64,7 +64,7 @@ def test_quota(cluster: Cluster) -> None:
         tried=f"create a pod that requests 200m CPU in {LIMITS} (quota: 100m)",
         got=reason or "the request was accepted",
     )
-    _submit(cluster, "modest", {"requests": {"cpu": "50m"}})
+    _submit(cluster, "modest", {"requests": {"cpu": "50m"}})  # raises if it is rejected
 
 
 @check(

@@ -1,6 +1,7 @@
 """Checks the health, TLS, authentication and authorization of each kube-apiserver.
 
-In a blank lab, the user runs kubeadm.
+A check's `probe_jobs` run on the node, and `node[key]` is the result of one. `node.running` has
+the flags that the components really run with, and `node.topology` the planned ones.
 """
 
 from __future__ import annotations
@@ -203,6 +204,7 @@ def test_etcd(node: NodeView) -> None:
     expected = set(node.topology.etcd_servers)
     actual = set(flags(node, "kube-apiserver").get("--etcd-servers", "").split(","))
     expect(
+        # Try the planned ports first, because reading the actual ones waits for every member.
         actual <= expected | _etcd_urls(node, lambda _: node.topology)
         or actual <= expected | _etcd_urls(node, node.running_on),
         f"kube-apiserver on {node.name} has the wrong --etcd-servers (expected "

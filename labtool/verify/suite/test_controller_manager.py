@@ -158,7 +158,7 @@ def test_namespace(cluster: Cluster) -> None:
         lambda: cluster.api.find(f"{CORE}/configmaps/kube-root-ca.crt"),
         seconds=10,
     )
-    cert_checks.load(config_map["data"]["ca.crt"])
+    cert_checks.load(config_map["data"]["ca.crt"])  # raises unless it is a certificate
 
 
 @kcm_check(

@@ -59,9 +59,10 @@ def test_at_rest(node: NodeView, cluster: Cluster, lab: Lab) -> None:
 def _writes_plain_text(node: NodeView) -> bool:
     """Return whether `identity` is the first encryption provider. The keys stay on the node."""
     path = flags(node, API).get("--encryption-provider-config")
-    return bool(path) and node.host.run(
-        _PROVIDERS, in_container(node, API, path or "")
-    ).stdout.startswith("identity")
+    if not path:
+        return False
+    providers: str = node.host.run(_PROVIDERS, in_container(node, API, path)).stdout
+    return providers.startswith("identity")
 
 
 @check(

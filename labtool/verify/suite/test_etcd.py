@@ -88,9 +88,11 @@ def test_members(node: NodeView) -> None:
     actual = members(node)
     expected = {}
     for member in node.topology.etcd_members:
-        expected[member.name] = planned = _urls(node.topology, member)
-        if actual.get(member.name, planned) != planned:
-            expected[member.name] = _urls(node.running_on(member), member)
+        urls = _urls(node.topology, member)
+        if member.name in actual and actual[member.name] != urls:
+            # The user may have moved the ports, so use the flags that the member runs with.
+            urls = _urls(node.running_on(member), member)
+        expected[member.name] = urls
     evidence: dict[str, Any] = {
         "tried": "etcdctl member list",
         "got": "\n".join(f"{name}: {' '.join(urls)}" for name, urls in actual.items()),

@@ -70,7 +70,7 @@ def test_flags(node: NodeView) -> None:
             tried="read the process arguments",
             got=" ".join(actual),
         )
-    node.file("/var/lib/kubelet/kubeadm-flags.env")
+    node.file("/var/lib/kubelet/kubeadm-flags.env")  # raises if it is missing
 
 
 @kubelet_check(
@@ -158,6 +158,7 @@ def test_config(node: NodeView, api: CheckApi) -> None:
     expected: dict[str, Any] = {"clusterDomain": flag("cluster-domain", topology.domain)}
     servers = flag("cluster-dns", topology.dns_address).split(",")
     first = (config.get("clusterDNS") or [""])[0]
+    # Any DNS server of the cluster is acceptable. Otherwise the comparison below must fail.
     if first not in servers and not _is_dns_server(api, first):
         expected["clusterDNS"] = servers
     if node.is_master:
@@ -169,6 +170,13 @@ def test_config(node: NodeView, api: CheckApi) -> None:
             tried=f"GET /api/v1/nodes/{node.name}/proxy/configz",
             got=config.get(name),
         )
+    _expect_restricted_api(node, config)
+
+
+def _expect_restricted_api(node: NodeView, config: Json) -> None:
+    """Fail if the kubelet's API is more open than the lab's configuration asks for."""
+    topology = node.topology
+    flag = partial(configuration.flag, topology, "kubelet")
     anonymous = config["authentication"]["anonymous"]["enabled"]
     expect(
         not anonymous or flag("anonymous-auth") == "true",
@@ -258,7 +266,7 @@ def test_static_pods(node: NodeView, api: CheckApi) -> None:
     }
     components = node.topology.components(node.node)
     for name, manifest in ((c.name, c.where) for c in components if c.runs_as is RunsAs.STATIC_POD):
-        node.file(manifest, name)
+        node.file(manifest, name)  # raises if it is missing
         expect(
             name in running,
             f"container {name} is not running on {node.name}",

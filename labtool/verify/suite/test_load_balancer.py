@@ -24,6 +24,8 @@ from labtool.verify.node.node_view import Lab, NodeView
 HAPROXY = "/etc/haproxy/haproxy.cfg"
 _API_SERVERS = "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices/kubernetes"
 HOUR = 3600.0
+# The positions of the statistics among the answers of `_spread_job`.
+_BEFORE, _AFTER = 0, -1
 
 # HAProxy's `check_status` values for a backend that does not respond.
 _CHECK_KINDS = {
@@ -106,7 +108,7 @@ def _spread_job(node: ProbeTarget) -> Jobs:
     probe_jobs=_spread_job,
 )
 def test_backends(node: NodeView) -> None:
-    backends = servers(_statistics(node, 0))
+    backends = servers(_statistics(node, _BEFORE))
     expected = {m.name for m in node.topology.masters}
     expect(
         set(backends) == expected,
@@ -147,8 +149,8 @@ def _has_public_health(node: NodeView) -> bool:
     probe_jobs=_spread_job,
 )
 def test_spread(node: NodeView) -> None:
-    before = servers(_statistics(node, 0))
-    after = servers(_statistics(node, -1))
+    before = servers(_statistics(node, _BEFORE))
+    after = servers(_statistics(node, _AFTER))
     port = _frontend_port(node)
     # The first and last results are the statistics. `stot` is a server's total sessions.
     sent = len(node["spread"]["answers"]) - 2
@@ -175,7 +177,7 @@ def test_spread(node: NodeView) -> None:
 
 
 def _statistics(node: NodeView, index: int) -> str:
-    """Return HAProxy's CSV statistics from before (0) or after (-1) the test connections."""
+    """Return HAProxy's CSV statistics from before or after the test connections."""
     response = node["spread"]["answers"][index]
     expect_response(
         is_ok(response),
@@ -190,7 +192,7 @@ def _statistics(node: NodeView, index: int) -> str:
     "LB-STATISTICS", "the HAProxy stats page is served on loopback", probe_jobs=_spread_job
 )
 def test_statistics(node: NodeView) -> None:
-    _statistics(node, 0)
+    _statistics(node, _BEFORE)
 
 
 @haproxy_check(

@@ -1,4 +1,8 @@
-"""Checks pod connectivity within and between nodes, for any CNI plugin."""
+"""Checks pod connectivity within and between nodes, for any CNI plugin.
+
+`where` names the nodes and any second address family, such as `m1`, `m1>m2` or `m1>m2:ipv6`. Each
+node runs two test pods, `probe` and `peer`, which respond with their own name.
+"""
 
 from __future__ import annotations
 

@@ -1,7 +1,4 @@
-"""Checks keys and certificates: permissions, key pairs, issuers and expiry.
-
-In a blank lab, the user runs kubeadm.
-"""
+"""Checks keys and certificates: permissions, key pairs, issuers and expiry."""
 
 from __future__ import annotations
 
@@ -144,7 +141,7 @@ def test_chain(node: NodeView) -> None:
 )
 def test_pairs(node: NodeView) -> None:
     pairs = node["key_pairs"]
-    expected = len(leaves(node)) or 1
+    expected = len(leaves(node)) or 1  # a worker has only the kubelet's pair
     expect(
         len(pairs) >= expected,
         f"{node.name} has {len(pairs)} certificate and key pairs, expected {expected}",

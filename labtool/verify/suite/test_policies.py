@@ -1,6 +1,8 @@
 """Checks that NetworkPolicies allow only what their rules allow, whatever enforces them.
 
 From each node, a test pod connects to pods on every node, including its own.
+
+`where` names that node and any second address family, such as `m1` or `m1:ipv6`.
 """
 
 from __future__ import annotations

@@ -2,6 +2,9 @@
 
 The component table (`labtool.model.plan.components`) lists each node's components and their ports.
 Users may move those ports, bind them to other addresses, and run their own servers.
+
+`node.topology` has the planned ports, and `node.running` the actual ones. A moved port keeps its
+original number in `default`.
 """
 
 from __future__ import annotations
@@ -115,11 +118,11 @@ def test_known(node: NodeView) -> None:
     unknown: list[Listener] = []
     for component, port in expected_ports(node.running, node.node):
         on_port = listeners_on(node.host, port)
-        if not any(matches(listener, component, port) for listener in on_port):
-            # A raw socket has a protocol number, which any number of processes can share.
-            if port.protocol != "raw":
-                unknown += on_port
-        elif is_unprotected(component, port) and _identity(port) not in planned:
+        is_own = any(matches(listener, component, port) for listener in on_port)
+        # A raw socket has a protocol number, which any number of processes can share.
+        is_taken = not is_own and port.protocol != "raw"
+        is_exposed = is_own and is_unprotected(component, port) and _identity(port) not in planned
+        if is_taken or is_exposed:
             unknown += on_port
     processes = {listener.process for listener in unknown if listener.process}
     owners = [c.name for c in node.topology.components(node.node) if c.process in processes]

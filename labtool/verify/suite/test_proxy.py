@@ -1,4 +1,8 @@
-"""Checks that kube-proxy routes Services to their ready pods, from every node and pod."""
+"""Checks that kube-proxy routes Services to their ready pods, from every node and pod.
+
+Each node runs two test pods, `probe` and `peer`, which respond with their own name. `cluster.dial`
+sends requests from a pod, and raises if there is no response.
+"""
 
 from __future__ import annotations
 

@@ -163,8 +163,10 @@ def test_container(node: NodeView, cluster: Cluster) -> None:
     out, error = cluster.shell(name, "grep ^Seccomp /proc/self/status")
     # Pods inherit the filter of a node container. Linux reports the number of filters since 5.9.
     inherited = [line for line in node.text("/proc/1/status").splitlines() if "_filters:" in line]
+    is_filter_mode = out.split()[:2] == ["Seccomp:", "2"]
+    has_own_filter = set(inherited).isdisjoint(out.splitlines())
     expect(
-        out.split()[:2] == ["Seccomp:", "2"] and set(inherited).isdisjoint(out.splitlines()),
+        is_filter_mode and has_own_filter,
         f"a container on {node.name} with the RuntimeDefault seccomp profile has no seccomp filter",
         tried="grep Seccomp /proc/self/status in a pod",
         got=out or error,

@@ -32,6 +32,7 @@ controller_check = partial(check, component="kube-controller-manager", on=with_p
 )
 def test_deployment(cluster: Cluster) -> None:
     path = f"{APPS}/deployments/web"
+    available: list[int] = []  # availableReplicas at each poll
 
     def rolled_out(generation: int) -> bool:
         deployment = cluster.api.get(path)
@@ -42,10 +43,9 @@ def test_deployment(cluster: Cluster) -> None:
         counts = ("replicas", "updatedReplicas", "availableReplicas")
         return all(status.get(count) == 1 for count in counts)
 
-    available: list[int] = []
     wait("a Deployment's pod is available", lambda: rolled_out(1), seconds=SECONDS)
     old_uids = {p["metadata"]["uid"] for p in of_app(cluster.pods(), "web")}
-    available.clear()
+    available.clear()  # only the polls during the update count
     # The value is unique, so that a retry triggers a rollout too.
     stamp = {"labtool/version": str(time.monotonic())}
     change = {"spec": {"template": {"metadata": {"annotations": stamp}}}}

@@ -1,10 +1,14 @@
-"""labtool etcd check: Run read-only health checks, or audit an existing cluster."""
+"""labtool etcd check: Run read-only health checks, or audit an existing cluster.
+
+The command gathers evidence from the members once, and evaluates the selected checks on it. The
+result is a `Report` or, with --drill, a `Validation`, which adds the outcome of the drill.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 from contextlib import AbstractContextManager, nullcontext
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import Any
 
 import click
@@ -91,18 +95,13 @@ def command(console: Console, /, name: str | None, **options: Any) -> int:
     connection = _connection(name, options, console)
     with console.step("Check etcd") as step, connection as etcd:
         step.update(etcd.name)
-        # A test restore downloads the database. Outside a lab, the user must request that.
-        may_download = bool(etcd.topology or options["snapshot"] or options["only"])
-        tests_restore = may_download and "snapshot-restore" in names
-        # The drill's download serves the test restore too.
-        drill_can_download = options["drill"] and not options["file"] and not etcd.nodes
-        drill_downloads = drill_can_download and (tests_restore or options["snapshot"])
+        download = _plan_download(etcd, names, options)
         evidence = gather(
             etcd,
             options["window"],
             hashing="data-consistency" in names,
-            snapshot=tests_restore and not drill_downloads,
-            measure=options["snapshot"] and not drill_downloads,
+            snapshot=download.for_restore,
+            measure=download.for_contents,
         )
         if version:
             evidence = upgrade_facts.add(evidence, version, options["settings"])
@@ -114,7 +113,9 @@ def command(console: Console, /, name: str | None, **options: Any) -> int:
     result: Report | validation.Validation
     if options["drill"]:
         binary = options["etcd"] and options["etcd"].absolute()
-        request = validation.Request(options["file"], drill_downloads, binary, options["settings"])
+        request = validation.Request(
+            options["file"], download.for_drill, binary, options["settings"]
+        )
         result = validation.run(evidence, selected, request, console)
         if version:  # the rehearsal of an upgrade is one of the report's checks
             result = result.report
@@ -122,6 +123,25 @@ def command(console: Console, /, name: str | None, **options: Any) -> int:
         result = Report.of(evidence, selected)
     _report(console, result, evidence, options)
     return 0 if result.passed else 1
+
+
+@dataclass(frozen=True, slots=True)
+class _Download:
+    """Why the database is downloaded: for the drill, a test restore, or to see what fills it."""
+
+    for_drill: bool = False
+    for_restore: bool = False
+    for_contents: bool = False
+
+
+def _plan_download(etcd: Target, check_names: set[str], options: dict[str, Any]) -> _Download:
+    # The database contains Secrets. Outside a lab, the user must request the download.
+    may_download = bool(etcd.topology or options["snapshot"] or options["only"])
+    tests_restore = may_download and "snapshot-restore" in check_names
+    drill_can_download = options["drill"] and not options["file"] and not etcd.nodes
+    if drill_can_download and (tests_restore or options["snapshot"]):
+        return _Download(for_drill=True)  # its copy serves the other purposes too
+    return _Download(for_restore=tests_restore, for_contents=options["snapshot"])
 
 
 def _report(
@@ -179,20 +199,26 @@ def _render(
     report: Report | validation.Validation, *, everything: bool
 ) -> Iterator[RenderableType]:
     if not isinstance(report, Report):
-        is_fine = report.passed and not report.report.alert
-        yield Text(report.headline, style="bold green" if is_fine else "bold red")
-        if report.warning:
-            yield Text(report.warning, style="yellow")
-        yield ""
-        yield from _sections(report)
-        if everything:
-            yield from _checks(report.report, everything=True)
+        yield from _render_validation(report, everything=everything)
         return
     if report.alert:
         yield Text(f"{report.alert}\n", style="bold red")
     yield from _findings(report, report.problems)
     yield from _sections(report)
     yield from _checks(report, everything=everything)
+
+
+def _render_validation(
+    result: validation.Validation, *, everything: bool
+) -> Iterator[RenderableType]:
+    is_fine = result.passed and not result.report.alert
+    yield Text(result.headline, style="bold green" if is_fine else "bold red")
+    if result.warning:
+        yield Text(result.warning, style="yellow")
+    yield ""
+    yield from _sections(result)
+    if everything:
+        yield from _checks(result.report, everything=True)
 
 
 def _sections(report: Report | validation.Validation) -> Iterator[Text]:

@@ -251,6 +251,7 @@ def _deployments(options: dict[str, Any], etcd: Path) -> list[Deployment]:
 
 
 def _is_rehearsal(options: dict[str, Any]) -> bool:
+    """Return whether the drill tests the user's own settings or sites."""
     return bool(options["sites"] or options["settings"] or options["compare"])
 
 

@@ -59,9 +59,11 @@ def command(
 
 def _show_once(console: Console, cluster: Target, *, as_json: bool, explain: bool = False) -> int:
     status = inspect_cluster(cluster)
-    is_healthy, lab = overview.healthy(status), cluster.topology
-    diagnose = explain and not is_healthy
-    causes = _causes.diagnosis(lab, lookup.provider_for(lab)).causes if lab and diagnose else ()
+    is_healthy = overview.healthy(status)
+    lab = cluster.topology  # None with --endpoints
+    causes: Sequence[Cause] = ()
+    if lab and explain and not is_healthy:
+        causes = _causes.diagnosis(lab, lookup.provider_for(lab)).causes
     if as_json:
         console.data({**overview.as_dict(status), "causes": [asdict(cause) for cause in causes]})
     else:
