@@ -2,6 +2,9 @@
 
 The drill copies the cluster's member count and settings and, on request, its data. Only the health
 checks and the download connect to the cluster, so on macOS only they run on the host.
+`on_linux.call` runs the other steps where Linux binaries work.
+
+`run` performs the drill, and `Validation` words the combined verdict.
 """
 
 from __future__ import annotations
@@ -75,8 +78,8 @@ class Validation:
         overall = "Failed" if failed else "Inconclusive"
         if self.passed:
             overall = self.report.alert or "Passed"
-        checks = self.report.verdict.lower().replace(": ", " (")
-        return ". ".join([overall, f"Checks: {checks})", f"Drill: {drill}", *self.backup_problems])
+        checks = self.report.verdict.lower().replace(": ", " (") + ")"  # "passed (20 ok)"
+        return ". ".join([overall, f"Checks: {checks}", f"Drill: {drill}", *self.backup_problems])
 
     @property
     def warning(self) -> str:
@@ -190,41 +193,75 @@ def run(
 
     If the evidence has an upgrade, the drill rehearses it instead, and adds a check to the report.
     """
-    steps: Sequence[HealthFinding] = ()
-    series, data, error = None, None, ""
-    is_upgrade = bool(evidence.upgrade.releases)
-    if request.download:
+    if request.download:  # a successful download replaces this result
         evidence = replace(evidence, trial=snapshot_check.TrialRestore("nothing was downloaded"))
-    size = min(sum(not m.learner for m in evidence.cluster.members), sites.MAX_MEMBERS)
+    attempt = _Attempt(evidence, request, console)
+    error = ""
     try:
-        if not size:
-            raise LabtoolError("no member returned the member list")  # noqa: TRY301
-        etcd = request.etcd or on_linux.call(_closest_binary, _versions(evidence)[0], console)
-        settings = None if is_upgrade else _settings(evidence, request.settings, etcd)
-        with scratch.directory(shared=True) as directory:
-            if request.file:
-                data = on_linux.call(seed.copy, request.file, directory, etcd, size, console)
-                data = data.compare(evidence.cluster)
-            if request.download:
-                evidence, source = _download(evidence, directory / "seed.db", etcd, size, console)
-                data = on_linux.call(seed.examine, directory / "seed.db", source, etcd)
-            if data:
-                with console.step("Measure the database"):
-                    evidence = replace(evidence, contents=contents.measure(data.file, data.source))
-            if settings is None:
-                own = upgrade_facts.rehearsed(evidence, size)
-                steps = on_linux.call(upgrade_drill.run, evidence.upgrade, etcd, own, data, console)
-            else:
-                series = on_linux.call(_drill, etcd, size, settings, data, console)
+        attempt.run()
     except LabtoolError as failure:
         error = f"The drill did not run: {'; '.join(map(str.strip, str(failure).splitlines()))}"
-    problems = data.problems if data else ()
-    if is_upgrade:
-        warnings = (HealthFinding(Level.WARNING, problem) for problem in problems)
-        if not steps:
-            steps = [skipped(error, Impact.UPGRADE)]
+    backup_problems = attempt.data.problems if attempt.data else ()
+    if evidence.upgrade.releases:
+        warnings = [HealthFinding(Level.WARNING, problem) for problem in backup_problems]
+        steps = attempt.upgrade_steps or [skipped(error, Impact.UPGRADE)]
         checks = [*checks, rehearsal([*warnings, *steps])]
-    return Validation(Report.of(evidence, checks), series, error, problems)
+    return Validation(Report.of(attempt.evidence, checks), attempt.series, error, backup_problems)
+
+
+@dataclass(slots=True)
+class _Attempt:
+    """Runs the drill, and keeps each step's result for the report even if a later step fails."""
+
+    evidence: Evidence
+    request: Request
+    console: Console
+    data: seed.Seed | None = None
+    series: DrillSeries | None = None
+    upgrade_steps: Sequence[HealthFinding] = ()
+
+    def run(self) -> None:
+        voters = sum(not member.learner for member in self.evidence.cluster.members)
+        if not voters:
+            raise LabtoolError("no member returned the member list")
+        size = min(voters, sites.MAX_MEMBERS)
+        etcd = self.request.etcd
+        if etcd is None:
+            oldest_version = _versions(self.evidence)[0]
+            etcd = on_linux.call(_closest_binary, oldest_version, self.console)
+        if self.evidence.upgrade.releases:
+            self._rehearse_upgrade(etcd, size)
+        else:
+            self._inject_faults(etcd, size)
+
+    def _rehearse_upgrade(self, etcd: Path, size: int) -> None:
+        with scratch.directory(shared=True) as directory:
+            self._prepare_data(directory, etcd, size)
+            settings = upgrade_facts.rehearsed(self.evidence, size)
+            self.upgrade_steps = on_linux.call(
+                upgrade_drill.run, self.evidence.upgrade, etcd, settings, self.data, self.console
+            )
+
+    def _inject_faults(self, etcd: Path, size: int) -> None:
+        settings = _settings(self.evidence, self.request.settings, etcd)
+        with scratch.directory(shared=True) as directory:
+            self._prepare_data(directory, etcd, size)
+            self.series = on_linux.call(_drill, etcd, size, settings, self.data, self.console)
+
+    def _prepare_data(self, directory: Path, etcd: Path, size: int) -> None:
+        """Copy or download the requested snapshot, and add what fills it to the evidence."""
+        console = self.console
+        if self.request.file:
+            self.data = on_linux.call(seed.copy, self.request.file, directory, etcd, size, console)
+            self.data = self.data.compare(self.evidence.cluster)
+        if self.request.download:
+            file = directory / "seed.db"
+            self.evidence, label = _download(self.evidence, file, etcd, size, console)
+            self.data = on_linux.call(seed.examine, file, label, etcd)
+        if self.data:
+            with console.step("Measure the database"):
+                measured = contents.measure(self.data.file, self.data.source)
+                self.evidence = replace(self.evidence, contents=measured)
 
 
 def _drill(

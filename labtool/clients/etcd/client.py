@@ -221,7 +221,7 @@ class Client:
     # -- Transport
 
     def call(self, name: str, body: Json | None = None, *, seconds: float = 0) -> Json:
-        """Call an API method and return its response.
+        """Call an API method and return its response. If the login has expired, renew it and retry.
 
         Args:
             name: the method's path below `/v3/`.
@@ -267,23 +267,31 @@ class Client:
 
     def _call(self, name: str, body: Json, seconds: float) -> Json:
         """Send a request as JSON. Fall back to gRPC, and remember to use it if it works."""
-        # gRPC yields a stream of messages. For a unary call, the last one is the response.
         if self._grpc_only:
-            return [*self.channel().call(name, body, seconds)][-1]
+            return self._call_grpc(name, body, seconds)
         try:
             return self._post(name, body, seconds)
         except EtcdError as error:
             if not self._may_need_grpc(name, error):
                 raise
-            try:
-                response = [*self.channel().call(name, body, seconds)][-1]
-            except (UnreachableError, NoResponseError) as grpc_error:
-                if isinstance(error, GatewayError) and name not in _PROBES:
-                    raise
-                raise etcd_errors.from_tls_mismatch(self.url) or error from grpc_error
+            return self._fall_back(name, body, seconds, error)
+
+    def _fall_back(self, name: str, body: Json, seconds: float, json_error: EtcdError) -> Json:
+        """Repeat a request over gRPC. If there is no response, raise the most informative error."""
+        try:
+            response = self._call_grpc(name, body, seconds)
+        except (UnreachableError, NoResponseError) as grpc_error:
+            # A GatewayError would claim that the request had no effect, which is no longer certain.
+            if isinstance(json_error, GatewayError) and name not in _PROBES:
+                raise
+            raise etcd_errors.from_tls_mismatch(self.url) or json_error from grpc_error
         if self._session:
             self._session.grpc_only.add(self.url)
         return response
+
+    def _call_grpc(self, name: str, body: Json, seconds: float) -> Json:
+        # gRPC yields a stream of messages. For a unary call, the last one is the response.
+        return [*self.channel().call(name, body, seconds)][-1]
 
     def _may_need_grpc(self, name: str, error: EtcdError) -> bool:
         """Return whether to retry over gRPC.
@@ -323,7 +331,7 @@ class Client:
         except httpx2.HTTPError as error:
             raise etcd_errors.from_transport_error(self.url, error) from error
         self._update_clock_offset(response, sent)
-        if "seconds" in response.extensions:
+        if "seconds" in response.extensions:  # a relay reports how long etcd itself took
             self.overhead = time.time() - sent - response.extensions["seconds"]
         if response.is_error:
             raise etcd_errors.from_response(self.url, path, response)

@@ -93,6 +93,9 @@ class MemberStatus:
 class ClusterStatus:
     """The result of querying all endpoints. Those that responded come first.
 
+    Each of these is a subset of the previous one: `endpoints`, `responding`, `in_cluster` and
+    `with_quorum`.
+
     Attributes:
         diverged: members whose linearizable reads lack writes that another member had already
             applied. Applied entries are committed, so these members have a diverged history.
@@ -236,17 +239,25 @@ def inspect_cluster(target: Target) -> ClusterStatus:
         UsageError: the TLS files are unusable.
     """
     statuses = parallel.each(lambda url: inspect_member(target, url), target.urls)
-    queried_ids = {s.status.member for s in statuses if s.status}
-    urls_by_id = {m.id: m.client_urls for s in statuses for m in s.members}
-    further_urls = [
-        urls[0] for member, urls in urls_by_id.items()
-        if member not in queried_ids and urls and not {*urls} & {*target.urls}
-    ]  # fmt: skip
-    statuses += parallel.each(lambda url: inspect_member(target, url), further_urls)
-    names = {key: m.name for s in statuses for m in s.members for key in (m.id, *m.client_urls)}
-    named = [replace(s, name=_name(target, s, names)) for s in statuses]
-    unique = _deduplicate(target, named)
-    return ClusterStatus(target, unique, _diverged_members(ClusterStatus(target, unique)))
+    statuses += parallel.each(
+        lambda url: inspect_member(target, url), _other_urls(target, statuses)
+    )
+    listed = [member for status in statuses for member in status.members]
+    name_by_id_or_url = {key: m.name for m in listed for key in (m.id, *m.client_urls)}
+    named = [replace(s, name=_name(target, s, name_by_id_or_url)) for s in statuses]
+    cluster = ClusterStatus(target, _deduplicate(target, named))
+    return replace(cluster, diverged=_diverged_members(cluster))
+
+
+def _other_urls(target: Target, queried: Sequence[MemberStatus]) -> list[str]:
+    """Return a client URL for each listed member that has not been queried yet."""
+    queried_ids = {s.status.member for s in queried if s.status}
+    urls_by_id = {m.id: m.client_urls for s in queried for m in s.members}
+    return [
+        urls[0]
+        for member_id, urls in urls_by_id.items()
+        if member_id not in queried_ids and urls and set(urls).isdisjoint(target.urls)
+    ]
 
 
 def inspect_member(target: Target, url: str) -> MemberStatus:
@@ -264,7 +275,15 @@ def inspect_member(target: Target, url: str) -> MemberStatus:
             responded = not isinstance(error, (UnreachableError, NoResponseError))
             return MemberStatus(url, error.what, responded=responded)
         linear = ReadProbe() if status.learner else probe_read(client, serializable=False)
-        return MemberStatus(url, "", status, members, metrics, linear, serial, client.clock_offset)
+        return MemberStatus(
+            url,
+            status=status,
+            members=members,
+            metrics=metrics,
+            linear=linear,
+            serial=serial,
+            clock_offset=client.clock_offset,
+        )
 
 
 def _metrics(target: Target, client: Client, status: Status) -> Metrics | None:

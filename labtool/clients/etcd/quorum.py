@@ -73,18 +73,7 @@ def quorum(cluster: ClusterStatus) -> Quorum:
         # There is no complete member list, so count the endpoints as the voters.
         hosts = cluster.target.nodes.members if cluster.target.nodes else ()
         voters = {name: name for name in lab_members or hosts or cluster.target.urls}
-    # A member that is isolated from its peers still reports its own status.
-    available = cluster.with_quorum if established else cluster.in_cluster
-    # `voters` is keyed either by ID or by name, so collect both.
-    available_keys = {s.status.member for s in available if s.status}
-    available_keys |= {s.name for s in available if not s.learner}
-    unobserved = {s.name for s in cluster.unobserved}
-    if established:  # a member that this host cannot query counts if its peers are connected to it
-        available_keys |= {
-            member_id
-            for member_id, name in voters.items()
-            if name in unobserved and cluster.connected(name)
-        }
+    available_keys = _available_keys(cluster, voters, established=established)
     return Quorum(
         voters=tuple(voters.values()),
         available=tuple(name for member, name in voters.items() if member in available_keys),
@@ -93,6 +82,20 @@ def quorum(cluster: ClusterStatus) -> Quorum:
         diverged=tuple(name for name in voters.values() if name in cluster.diverged),
         unknown=not serves_reads and _inconclusive(cluster, len(voters)),
     )
+
+
+def _available_keys(
+    cluster: ClusterStatus, voters: dict[str, str], *, established: bool
+) -> set[str]:
+    """Return the IDs and names of the available members, because `voters` is keyed by either."""
+    # A member that is isolated from its peers still reports its own status.
+    available = cluster.with_quorum if established else cluster.in_cluster
+    keys = {s.status.member for s in available if s.status}
+    keys |= {s.name for s in available if not s.learner}
+    if established:  # a member that this host cannot query counts if its peers are connected to it
+        connected = {s.name for s in cluster.unobserved if cluster.connected(s.name)}
+        keys |= {key for key, name in voters.items() if name in connected}
+    return keys
 
 
 def _inconclusive(cluster: ClusterStatus, voters: int) -> bool:
@@ -120,21 +123,35 @@ def describe(cluster: ClusterStatus, *, advise: bool = True) -> list[str]:
     state = quorum(cluster)
     if state.unknown:
         return _describe_unknown(cluster)
-    count = f"{len(state.available)} of {len(state.voters)} voting members"
-    if state.established:
+    if not state.established:
+        steps = _recovery_advice(cluster, state) if advise else []
+        return [*_describe_lost(cluster, state), *steps]
+    summary = _describe_established(cluster, state)
+    if not state.diverged:
+        return summary
+    steps = [f"next: {repair(cluster, state.diverged)}"] if advise else []
+    return [_describe_divergence(cluster, state), *summary, *steps]
+
+
+def _count(state: Quorum) -> str:
+    return f"{len(state.available)} of {len(state.voters)} voting members"
+
+
+def _describe_established(cluster: ClusterStatus, state: Quorum) -> list[str]:
+    if any(s.name in state.missing for s in cluster.unobserved):
+        headline = f"quorum: available; only {_count(state)} can be observed from here"
+    else:
         tolerance = f"failure tolerance: {max(state.failure_tolerance, 0)}"
-        # Members that do not respond are reported separately, with their errors.
-        silent = {s.name for s in cluster.endpoints if s.error}
-        excluded = dict.fromkeys([*state.missing, *(s.name for s in cluster.foreign)])
-        details = [f"{name}: {cluster.explain(name)}" for name in excluded if name not in silent]
-        summary = [f"quorum: {count} available, {state.needed} required; {tolerance}", *details]
-        if any(s.name in state.missing for s in cluster.unobserved):
-            summary[0] = f"quorum: available; only {count} can be observed from here"
-        if not state.diverged:
-            return summary
-        steps = [f"next: {repair(cluster, state.diverged)}"] if advise else []
-        return [_describe_divergence(cluster, state), *summary, *steps]
-    lines = [f"quorum is LOST: {count} available, {state.needed} required"]
+        headline = f"quorum: {_count(state)} available, {state.needed} required; {tolerance}"
+    # Members that do not respond are reported separately, with their errors.
+    silent = {s.name for s in cluster.endpoints if s.error}
+    excluded = dict.fromkeys([*state.missing, *(s.name for s in cluster.foreign)])
+    details = [f"{name}: {cluster.explain(name)}" for name in excluded if name not in silent]
+    return [headline, *details]
+
+
+def _describe_lost(cluster: ClusterStatus, state: Quorum) -> list[str]:
+    lines = [f"quorum is LOST: {_count(state)} available, {state.needed} required"]
     lines += [f"  {name}: {cluster.explain(name)}" for name in state.missing]
     if not state.missing:
         lines.append("  all members respond but have no leader: they cannot reach each other")
@@ -147,7 +164,7 @@ def describe(cluster: ClusterStatus, *, advise: bool = True) -> list[str]:
             "  writes fail; serializable reads and snapshots still work on "
             f"{', '.join(state.available)}"
         )
-    return [*lines, *(_recovery_advice(cluster, state) if advise else ())]
+    return lines
 
 
 def _describe_unknown(cluster: ClusterStatus) -> list[str]:

@@ -64,8 +64,6 @@ def connect(topology: Topology, provider: NodeAccess) -> Topology | None:
         The lab at the version that it runs now, or None if no running node has a control plane.
         A lab whose keys labtool issued is returned as it is.
     """
-    from labtool.model.plan.planning import with_versions
-
     if topology.owns_pki:
         return topology
     if not lab.has_keys(topology):
@@ -75,14 +73,26 @@ def connect(topology: Topology, provider: NodeAccess) -> Topology | None:
             result = provider.execute(topology, node, _READ_COMMAND)
             image, *files = result.output.split("\0")
             if result.code == 0 and _store_cas(topology, dict(zip(_CA_FILES, files, strict=True))):
-                with suppress(OSError):  # the next command then connects again
-                    fingerprint = _fingerprint(topology, result.output)
-                    write_private(lab.state(topology) / _CONNECTED, fingerprint)
-                running_version = release_of(image)
-                if running_version is None or running_version == topology.versions.kubernetes:
-                    return topology
-                return with_versions(topology, release(running_version))
+                _record_connection(topology, result.output)
+                return _at_running_version(topology, image)
     return None
+
+
+def _record_connection(topology: Topology, node_output: str) -> None:
+    """Let later commands skip `connect`; see `is_connected`."""
+    with suppress(OSError):  # the next command then connects again
+        fingerprint = _fingerprint(topology, node_output)
+        write_private(lab.state(topology) / _CONNECTED, fingerprint)
+
+
+def _at_running_version(topology: Topology, api_server_image: str) -> Topology:
+    """Return the lab at its API server's version, because the user may have upgraded it."""
+    from labtool.model.plan.planning import with_versions
+
+    running_version = release_of(api_server_image)
+    if running_version is None or running_version == topology.versions.kubernetes:
+        return topology
+    return with_versions(topology, release(running_version))
 
 
 def is_connected(topology: Topology) -> bool:
@@ -156,12 +166,13 @@ def joined_topology(topology: Topology, provider: NodeAccess) -> Topology | None
 
 
 def _store_cas(topology: Topology, files: dict[str, str]) -> bool:
-    """Store the CAs unless one is damaged; return whether they were stored."""
+    """Store the CAs and issue client certificates with them. Return False if a CA is damaged."""
     from labtool.model import pki
     from labtool.model.pki import cert_specs, certificates, rotation
 
     try:
         for name in rotation.AUTHORITIES:
+            # Loading a CA validates it.
             certificates.Authority.load(
                 files[f"{name}.crt"].encode(), files[f"{name}.key"].encode()
             )

@@ -126,8 +126,8 @@ def _evict_all(
     api: Client, name: str, options: DrainOptions, on_progress: Callable[[str], None]
 ) -> list[str]:
     """Request evictions repeatedly until the pods are gone, and return their names."""
-    evicted: dict[str, None] = {}
-    blocked: dict[str, str] = {}
+    evicted: dict[str, None] = {}  # an ordered set
+    blocked: dict[str, str] = {}  # why each pod remains; "" if it is terminating
     # Evict only the original pods. Later ones tolerate the cordon and would return forever.
     original_uids: set[str | None] | None = None
     for _ in poll(options.seconds, every=_POLL_SECONDS):
@@ -149,9 +149,8 @@ def _evict_all(
             }
         if not blocked:
             return list(evicted)
-        on_progress(
-            f"{len(blocked)} pods remaining; " + next((w for w in blocked.values() if w), "ending")
-        )
+        first_reason = next(filter(None, blocked.values()), "ending")
+        on_progress(f"{len(blocked)} pods remaining; {first_reason}")
     raise WaitTimeoutError(
         f"{name} still has pods after {options.seconds:.0f} s",
         cause="\n".join(f"{pod}: {reason or 'terminating'}" for pod, reason in blocked.items()),

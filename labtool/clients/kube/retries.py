@@ -43,13 +43,15 @@ class RetryTransport(httpx2.BaseTransport):
             return self._inner.handle_request(request)
         deadline = time.monotonic() + self._seconds
         pause = _FIRST_PAUSE
+        is_first_attempt = True
         while True:
             try:
                 response = self._inner.handle_request(request)
             # Read timeouts are not retried, because the server may still complete the request.
             except (httpx2.NetworkError, httpx2.RemoteProtocolError, httpx2.ConnectTimeout):
-                # A connection to a hung server may be closed or time out only after the deadline.
-                if pause == _FIRST_PAUSE:
+                # A connection to a hung server may be closed or time out only after the deadline,
+                # so the time for retries starts with the first failure.
+                if is_first_attempt:
                     deadline = time.monotonic() + self._seconds
                 if time.monotonic() + pause > deadline:
                     raise
@@ -59,11 +61,11 @@ class RetryTransport(httpx2.BaseTransport):
                 wait = pause if retry_after is None else retry_after
                 retry = self._statuses and _is_retryable(response, retry_after)
                 if not retry or time.monotonic() + wait > deadline:
-                    # The pause grows after every failed attempt.
-                    response.extensions[RETRIED] = pause > _FIRST_PAUSE
+                    response.extensions[RETRIED] = not is_first_attempt
                     return response
                 response.close()
             time.sleep(wait)
+            is_first_attempt = False
             pause = min(2 * pause, _LONGEST_PAUSE)
 
     def close(self) -> None:

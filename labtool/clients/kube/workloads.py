@@ -115,22 +115,25 @@ def unfinished(topology: Topology, api: Client, *, without_network: bool = False
     kinds: list[tuple[type[DaemonSet | Deployment], RunsAs]] = [(DaemonSet, RunsAs.DAEMON_SET)]
     if not without_network:
         kinds.append((Deployment, RunsAs.DEPLOYMENT))
-    missing, node_count = [], len(topology.cluster_nodes)
+    missing = []
     for kind, runs_as in kinds:
         for namespace, name in names(effective_topology, runs_as):
             with ignore_not_found():
                 ready, desired = progress(api.get(kind, name, namespace=namespace))
                 if kind is DaemonSet:
                     # Ignore nodes that the user joined with kubeadm, which may no longer exist.
-                    desired = min(desired, node_count)
+                    desired = min(desired, len(topology.cluster_nodes))
                 elif ready < desired:
-                    # Replicas that are spread across nodes, like CoreDNS's, cannot run on a
-                    # cordoned one.
-                    schedulable = sum(not _is_unschedulable(topology, n) for n in api.list(Node))
-                    desired = min(desired, max(1, schedulable))
+                    desired = min(desired, _possible_replicas(topology, api))
                 if ready < desired:
                     missing.append(f"{name} {ready}/{desired}")
     return missing
+
+
+def _possible_replicas(topology: Topology, api: Client) -> int:
+    """Return how many replicas can run if each needs its own node, as CoreDNS's do."""
+    schedulable = sum(not _is_unschedulable(topology, node) for node in api.list(Node))
+    return max(1, schedulable)
 
 
 def _is_unschedulable(topology: Topology, node: Node) -> bool:
@@ -151,7 +154,8 @@ def _is_unschedulable(topology: Topology, node: Node) -> bool:
 def progress(workload: DaemonSet | Deployment) -> tuple[int, int]:
     """Return the number of ready, up-to-date pods and the desired number.
 
-    This follows `kubectl rollout status` (kubectl, polymorphichelpers/rollout_status.go).
+    This follows `kubectl rollout status` (kubectl, polymorphichelpers/rollout_status.go). Until the
+    controller has observed the latest change, no pod counts as ready and at least one is desired.
     """
     status, metadata = workload.status, workload.metadata
     generation = (metadata.generation or 0) if metadata else 0

@@ -56,10 +56,13 @@ class Agent(Channel):
         self, topology: Topology, provider: NodeAccess, node: Node, *, urgent: bool = False
     ) -> None:
         self.node = node
-        ca = topology.flags(node, "kube-apiserver").get("etcd-cafile", f"{ETCD_PKI}/ca.crt")
-        ca = topology.flags(node, "etcd").get("trusted-ca-file") or ca
+        api_server_ca = topology.flags(node, "kube-apiserver").get(
+            "etcd-cafile", f"{ETCD_PKI}/ca.crt"
+        )
+        ca = topology.flags(node, "etcd").get("trusted-ca-file") or api_server_ca
         # A user's etcd may listen on an address that its certificate omits, such as 0.0.0.0.
-        etcd = (*topology.etcd_client(node), ca, topology.is_lab)
+        check_hostname = topology.is_lab
+        etcd = (*topology.etcd_client(node), ca, check_hostname)
         command = loader.command(
             node_agent.serve, topology.loopback, topology.patience, etcd, urgent=urgent
         )

@@ -75,16 +75,16 @@ class DrillPlan:
         """
         runs: tuple[DrillResult, ...] = (self._run(deployments[0]),)
         for deployment in deployments[1:]:
-            runs += self._run_after(runs, deployment)
+            if result := self._run_after(runs, deployment):
+                runs += (result,)
         # without a simulated network, there is no basis for a recommendation
         if self.options.sites is None:
             return DrillSeries(runs)
         timing = recommend(runs[0], self.options.sites)
         flags = {**deployments[0].flags, **timing.flags}
-        confirming_runs = self._run_after(runs, Deployment("recommended", flags)) if confirm else ()
-        if not confirming_runs:
-            return DrillSeries(runs, Recommendation(timing, confirmed=False, evidence="not tested"))
-        return DrillSeries(runs + confirming_runs, assess(confirming_runs[0], self.faults))
+        if confirm and (result := self._run_after(runs, Deployment("recommended", flags))):
+            return DrillSeries((*runs, result), assess(result, self.faults))
+        return DrillSeries(runs, Recommendation(timing, confirmed=False, evidence="not tested"))
 
     def _run(self, deployment: Deployment) -> DrillResult:
         with self.new_cluster(self, deployment) as injector:
@@ -96,13 +96,13 @@ class DrillPlan:
 
     def _run_after(
         self, earlier: Sequence[DrillResult], deployment: Deployment
-    ) -> tuple[DrillResult, ...]:
+    ) -> DrillResult | None:
         """Run a further drill, whose failure to start must not discard the earlier results."""
         try:
-            return (self._run(deployment),)
+            return self._run(deployment)
         except LabtoolError as error:
             self.console.warn(f"run {len(earlier) + 1} ({deployment.name}) failed: {error}")
-            return ()
+            return None
 
 
 def recommend(result: DrillResult, sites: Sites) -> Timing:

@@ -112,6 +112,11 @@ class _Outcome:
 def _inject_and_recover(
     injector: FaultInjector, fault: Fault, workloads: Mapping[str, Workload], options: Options
 ) -> _Outcome:
+    """Inject and revert a fault, then wait until all members are ready and writes resume.
+
+    The cluster may still recover after an outage, or a fault that had no effect. After any other
+    error, it counts as not recovered.
+    """
     timing = injector.timing
     settle_seconds = SETTLE_SECONDS * injector.target.patience + 2 * timing.round_seconds
     if injector.seed:
@@ -131,7 +136,7 @@ def _inject_and_recover(
             outcome.no_effect = reason.what
         reverted = time.monotonic()
         wait_until_ready(injector.target, settle_seconds)
-        if not outcome.downtime:
+        if not outcome.downtime:  # only some faults measure their own
             outcome.downtime = time.monotonic() - reverted
         _wait_for_writes(workloads, settle_seconds)
         outcome.recovered = True
@@ -195,8 +200,10 @@ def _workload_stats(workload: Workload, began: float, ended: float) -> ClientSta
         o.returned - o.start for o in completed if o.writes and o.returned <= ended
     )
     return ClientStats(
-        longest_gap(workload.acknowledged, began, ended),
-        max((o.returned - o.start for o in completed), default=0.0),
-        len(unknown),
-        write_latencies[math.ceil(0.99 * len(write_latencies)) - 1] if write_latencies else None,
+        without_writes=longest_gap(workload.acknowledged, began, ended),
+        slowest=max((o.returned - o.start for o in completed), default=0.0),
+        unknown=len(unknown),
+        write_p99=write_latencies[math.ceil(0.99 * len(write_latencies)) - 1]
+        if write_latencies
+        else None,
     )

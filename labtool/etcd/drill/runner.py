@@ -73,6 +73,7 @@ def run(
 
 
 def _extended_load(injector: FaultInjector, faults: Sequence[Fault]) -> StoreWorkload | None:
+    """Return the additional clients that local faults need: transactions, leases and watches."""
     return disposable(injector).store if any(f.local_only for f in faults) else None
 
 
@@ -236,6 +237,7 @@ def _same_data(results: Mapping[str, Hash | str], members: int) -> bool | None:
     reported = [result for result in results.values() if isinstance(result, Hash)]
     distinct_hashes = set(reported)
     compacted_revisions = {result.compacted for result in reported}
+    # Members that were compacted at the same revision must have the same hash.
     if len(distinct_hashes) > len(compacted_revisions):
         return False
     if len(reported) >= members and len(distinct_hashes) == 1:

@@ -98,6 +98,7 @@ def _is_applied(member: Source, flag: str) -> bool:
 
 
 def _limits(first: Version, members: Sequence[Source], seed: Seed | None) -> Iterator[str]:
+    """Yield what the drill cannot test."""
     if seed is None:
         yield "the drill's database was empty; pass --snapshot or --from FILE"
     if first < Version("3.6"):
@@ -111,6 +112,18 @@ def _limits(first: Version, members: Sequence[Source], seed: Seed | None) -> Ite
         yield f"the drill did not apply your values of {', '.join(names)}"
 
 
+def _apply_settings(member: local.LocalMember, own: Source) -> None:
+    """Give a member the user's settings, which take effect when it restarts."""
+    member.flags = [flag for flag in member.flags if flag != _NO_QUOTA]
+    for flag, value in own.flags.items():
+        if not _is_applied(own, flag):
+            continue
+        if flag in own.arguments:
+            member.flags.append(f"--{flag}={value}")
+        else:  # etcd ignores an unknown variable, as it does an unknown configuration key
+            member.environment[f"ETCD_{flag.upper().replace('-', '_')}"] = value
+
+
 class _Rehearsal:
     """Replaces the members' binaries under load, and verifies their data after each step."""
 
@@ -118,14 +131,7 @@ class _Rehearsal:
         self._cluster, self._target = cluster, cluster.target
         self._arguments = sorted({flag for member in members for flag in member.arguments})
         for member, own in zip(cluster.members, members, strict=True):
-            member.flags = [flag for flag in member.flags if flag != _NO_QUOTA]
-            for flag, value in own.flags.items():
-                if not _is_applied(own, flag):
-                    continue
-                if flag in own.arguments:
-                    member.flags.append(f"--{flag}={value}")
-                else:  # etcd ignores an unknown variable, as it does an unknown configuration key
-                    member.environment[f"ETCD_{flag.upper().replace('-', '_')}"] = value
+            _apply_settings(member, own)
         with self._client() as client:
             revision = client.put("labtool/upgrade", "")  # a compacted revision has no hash
             self._hash = client.hash_kv(revision)
@@ -136,17 +142,9 @@ class _Rehearsal:
 
     def step(self, etcd: Path, version: str, *, down: bool) -> str:
         """Restart each member with a binary, the leader last, and describe what was verified."""
-        for flag in self._arguments:
-            # With --version, etcd only parses its flags. Their values may be secret.
-            if "not defined" in process.run([etcd, "--version", f"--{flag}"], check=False).stderr:
-                raise LabtoolError(f"etcd exits, because it has no flag --{flag}")
+        self._require_flags(etcd)
         if down:
-            with self._client() as client:
-                request = {"action": "ENABLE", "version": version}
-                retry(
-                    lambda: client.call("maintenance/downgrade", request), _SECONDS, _POLL_SECONDS
-                )
-            self._wait_for(version)
+            self._enable_downgrade(version)
         leader = inspect_cluster(self._target).leader
         last = leader.name if leader else ""
         with Ledger(self._target) as ledger:
@@ -157,6 +155,18 @@ class _Rehearsal:
                 self._cluster.wait()
             self._wait_for(version)
         return self._verify(ledger)
+
+    def _require_flags(self, etcd: Path) -> None:
+        for flag in self._arguments:
+            # With --version, etcd only parses its flags. Their values may be secret.
+            if "not defined" in process.run([etcd, "--version", f"--{flag}"], check=False).stderr:
+                raise LabtoolError(f"etcd exits, because it has no flag --{flag}")
+
+    def _enable_downgrade(self, version: str) -> None:
+        with self._client() as client:
+            request = {"action": "ENABLE", "version": version}
+            retry(lambda: client.call("maintenance/downgrade", request), _SECONDS, _POLL_SECONDS)
+        self._wait_for(version)
 
     def _wait_for(self, version: str) -> None:
         """Wait until the cluster version and every member's storage version have changed."""
@@ -170,6 +180,7 @@ class _Rehearsal:
         self._cluster.wait(probe)
 
     def _verify(self, ledger: Ledger) -> str:
+        """Check that each member accepts writes, and has kept its data and member list."""
         data = "etcd compacted the earlier data, so it was not compared"
         for member in self._cluster.members:
             if lost := ledger.missing(member.client_url):

@@ -1,6 +1,12 @@
 """Collects all the data (Evidence) that `labtool etcd check` needs, without changing the cluster.
 
 The checks then only evaluate this data and make no requests of their own.
+
+Every cluster is queried through etcd's API. The members' flags come from one of three places:
+
+    a lab         its nodes, which are inspected here
+    --inventory   its nodes, which were inspected when labtool connected to them
+    --endpoints   the command lines that the members report, because there is no access to nodes
 """
 
 from __future__ import annotations
@@ -116,36 +122,56 @@ def gather(
     before = inspect_cluster(target) if window else None
     if before:
         time.sleep(window)
-    topology, provider = target.topology, target.provider
+    # The pool runs the slow parts in the background.
     with ThreadPoolExecutor(max_workers=4) as pool:
-        pending_facts = (
-            pool.submit(node_facts.inspect_lab, topology, provider)
-            if topology and provider
-            else None
-        )
+        machines = pool.submit(_machines, target)
         cluster = inspect_cluster(target)
         ports = pool.submit(_probe_ports, cluster)
-        hash_values = pool.submit(hashes, cluster) if hashing else None
-        download = (snapshot or measure) and not target.nodes
-        trial = pool.submit(trial_restore, cluster, measure=measure) if download else None
-        behind = _apply_lag(cluster)
+        hash_values = pool.submit(lambda: hashes(cluster) if hashing else {})
+        trial = pool.submit(_test_snapshot, cluster, snapshot=snapshot, measure=measure)
+        apply_lag = _apply_lag(cluster)
         clients, peers = ports.result()
-        audited = target.nodes.machines if isinstance(target.nodes, Nodes) else ()
+        node_cas = tuple(ca for node in _inventory_nodes(target) for ca in node.trusted)
         return Evidence(
-            cluster,
-            clients,
-            peers,
-            _certificates(target.tls.ca) + tuple(ca for m in audited for ca in m.trusted),
-            _certificates(target.tls.cert),
-            hash_values.result() if hash_values else {},
-            behind,
-            pending_facts.result() if pending_facts else audited,
-            trial.result() if trial else TrialRestore(_OPT_IN),
-            before,
-            window,
-            {} if pending_facts or audited else query_each(cluster, Client.command_line),
-            trial.result().measured if trial else None,
+            cluster=cluster,
+            clients=clients,
+            peers=peers,
+            trusted=_certificates(target.tls.ca) + node_cas,
+            client_certificates=_certificates(target.tls.cert),
+            hashes=hash_values.result(),
+            apply_lag=apply_lag,
+            machines=machines.result(),
+            trial=trial.result(),
+            before=before,
+            window=window,
+            command_lines=_command_lines(cluster),
+            contents=trial.result().measured,
         )
+
+
+def _machines(target: Target) -> tuple[NodeFacts, ...]:
+    if target.topology and target.provider:
+        return node_facts.inspect_lab(target.topology, target.provider)
+    return _inventory_nodes(target)
+
+
+def _inventory_nodes(target: Target) -> tuple[NodeFacts, ...]:
+    return target.nodes.machines if isinstance(target.nodes, Nodes) else ()
+
+
+def _command_lines(cluster: ClusterStatus) -> dict[str, list[str]]:
+    target = cluster.target
+    is_lab = target.topology and target.provider
+    if is_lab or _inventory_nodes(target):
+        return {}
+    return query_each(cluster, Client.command_line)
+
+
+def _test_snapshot(cluster: ClusterStatus, *, snapshot: bool, measure: bool) -> TrialRestore:
+    """Download and restore a snapshot on request, but never through an inventory's nodes."""
+    if (snapshot or measure) and not cluster.target.nodes:
+        return trial_restore(cluster, measure=measure)
+    return TrialRestore(skipped=_OPT_IN)
 
 
 def _certificates(path: Path | None) -> tuple[x509.Certificate, ...]:
@@ -156,8 +182,9 @@ def _probe_ports(cluster: ClusterStatus) -> tuple[dict[str, PortProbe], dict[str
     """Probe every client port and every peer port. Return both results by member name."""
     clients = [(s.name, s.url) for s in cluster.endpoints if s.status or s.responded]
     peers = [(str(m), url) for m in cluster.members for url in m.peer_urls[:1]]
-    probes = parallel.each(lambda row: cluster.target.inspect(row[1]), [*clients, *peers])
-    by_name = [(row[0], probe) for row, probe in zip([*clients, *peers], probes, strict=True)]
+    ports = [*clients, *peers]  # probed together, so that their timeouts overlap
+    probes = parallel.each(cluster.target.inspect, [url for _, url in ports])
+    by_name = [(name, probe) for (name, _), probe in zip(ports, probes, strict=True)]
     return dict(by_name[: len(clients)]), dict(by_name[len(clients) :])
 
 

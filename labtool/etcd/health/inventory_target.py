@@ -122,7 +122,15 @@ def read_hosts(
 ) -> list[tuple[Host, NodeFacts]]:
     """Return the cluster's nodes, each with what the inventory expects to run on it."""
     return [
-        (host, NodeFacts(host.name, "", Role.ETCD in roles, Role.MASTER in roles, zone=_zone(host)))
+        (
+            host,
+            NodeFacts(
+                host.name,
+                has_member=Role.ETCD in roles,
+                has_api=Role.MASTER in roles,
+                zone=_zone(host),
+            ),
+        )
         for host, roles in inventory.read_hosts(path, mapping, warn, balancers=False)
     ]
 

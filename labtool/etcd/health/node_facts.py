@@ -27,6 +27,7 @@ from labtool.operations.certs.inspection import parse_certificates
 from labtool.provision.providers import Provider
 
 ZONE_LABEL = "topology.kubernetes.io/zone"
+_ETCD_DEFAULTS = {"name": "default"}
 
 
 @dataclass(frozen=True, slots=True)
@@ -83,6 +84,8 @@ class NodeFacts:
 
 
 class _Process:
+    """A process on the node. `proc` is its directory in /proc; empty if it is not running."""
+
     def __init__(self, process: Mapping[str, Any]) -> None:
         self.proc: str = process.get("proc", "")
         self.arguments: list[str] = process.get("arguments", [])
@@ -109,7 +112,9 @@ def inspect_lab(topology: Topology, provider: Provider) -> tuple[NodeFacts, ...]
     """Inspect a lab's etcd and control-plane nodes."""
 
     def inspect(node: Node) -> NodeFacts:
-        roles = NodeFacts(node.name, "", node in topology.etcd_members, node in topology.masters)
+        roles = NodeFacts(
+            node.name, has_member=node in topology.etcd_members, has_api=node in topology.masters
+        )
         try:
             return collect(remote_call.on_lab(topology, provider, node), roles)
         except LabtoolError as error:
@@ -133,14 +138,11 @@ def collect(
         for name in ("etcd", "kube-apiserver", "kubelet")
     )
     if etcd.proc:
-        etcd.flags = (
-            {"name": "default"} | etcd_flags.from_environment(etcd.environment) | etcd.flags
-        )
+        etcd.flags = _ETCD_DEFAULTS | etcd_flags.from_environment(etcd.environment) | etcd.flags
     if config := etcd.path("config-file"):  # etcd then ignores flags and environment
-        content = _mapping(call(python, etcd_probe.configuration, config))
-        etcd.flags = {"name": "default"} | etcd_flags.from_config(content) if content else {}
-    # Each job names a function of node_probe and its arguments. Jobs with an empty argument are
-    # skipped.
+        etcd.flags = _config_flags(python, config)
+    # The flags name the files to read. Each job is a function of etcd_probe and its arguments.
+    # A job with an empty argument, from a flag that is not set, is skipped.
     jobs = {
         "data_dir": ["directory", etcd.path("data-dir")],
         "trusted": ["certificates", etcd.path("trusted-ca-file")],
@@ -151,8 +153,7 @@ def collect(
         node = kubelet.flags.get("hostname-override", processes["hostname"])
         jobs["labels"] = ["labels", kubelet.path("kubeconfig"), node]
     if v2 and etcd.flags:
-        data = etcd.path("data-dir") or etcd.resolve(f"{etcd.flags['name']}.etcd")
-        jobs["v2_data"] = ["v2_data", data, etcd.path("wal-dir") or f"{data}/member/wal"]
+        jobs["v2_data"] = _v2_job(etcd)
     facts = call(python, etcd_probe.batch, {key: job for key, job in jobs.items() if all(job)})
     return replace(
         known,
@@ -175,6 +176,18 @@ def collect(
         encryption=_mapping(facts.get("encryption", "")),
         zone=known.zone or facts.get("labels", {}).get(ZONE_LABEL, ""),
     )
+
+
+def _config_flags(python: Python, path: str) -> dict[str, str]:
+    """Return the settings in etcd's configuration file, or none if it cannot be read."""
+    content = _mapping(call(python, etcd_probe.configuration, path))
+    return _ETCD_DEFAULTS | etcd_flags.from_config(content) if content else {}
+
+
+def _v2_job(etcd: _Process) -> list[str]:
+    data_dir = etcd.path("data-dir") or etcd.resolve(f"{etcd.flags['name']}.etcd")
+    wal_dir = etcd.path("wal-dir") or f"{data_dir}/member/wal"
+    return ["v2_data", data_dir, wal_dir]
 
 
 def _audit_jobs(api: _Process, kubelet: _Process) -> dict[str, list[str]]:

@@ -1,4 +1,8 @@
-"""Describes what fills etcd's database, how fast it grows, and how to shrink it."""
+"""Describes what fills etcd's database, how fast it grows, and how to shrink it.
+
+In a snapshot's contents, `live` and `old` are the bytes of current and of earlier revisions, by
+resource type. `defragmented` and `compacted` are the sizes that those procedures would leave.
+"""
 
 from __future__ import annotations
 

@@ -27,6 +27,7 @@ def check(observed: Observations) -> Iterator[Violation]:
     """Yield the violations of all watches, each of which must cover all keys of the operations."""
     changes = _Changes(observed)
     for watch in observed.watches:
+        # Whether the member received a snapshot while the watch was open.
         restored = any(
             s.member == watch.member and s.start < watch.closed and watch.opened < s.end
             for s in observed.snapshots
@@ -47,6 +48,8 @@ class _Changes:
     """
 
     def __init__(self, observed: Observations) -> None:
+        # `known` is keyed by revision and key. `possible` has the key and value of each change
+        # whose revision only a watch can reveal. A value of None is a deletion.
         self.known: dict[tuple[int, str], Event] = {}
         possible: set[tuple[str, str | None]] = {(lease.key, None) for lease in observed.leases}
         for write in (o for o in observed.operations if o.writes):
@@ -166,7 +169,8 @@ def _omissions(watch: Watch, changes: _Changes, compactions: Sequence[int]) -> I
 
 
 def _is_compacted_deletion(event: Event, watch: Watch, compactions: Sequence[int]) -> bool:
-    # The compactions of X8, X9 and etcd itself are not recorded. A watch can start at any of them.
+    # Compactions by etcd itself, or by the faults exceed-quota and defragment, are not recorded.
+    # A watch can start at any of them.
     return event.value is None and (event.revision == watch.start or event.revision in compactions)
 
 
@@ -232,5 +236,5 @@ def _wrong_events(watch: Watch, changes: _Changes) -> Iterator[Violation]:
 
 def _is_wrong_previous(reported: Event, expected: Event) -> bool:
     if reported.revision > expected.revision:
-        return False
+        return False  # it may be a write whose revision is unknown
     return (reported.revision, reported.value) != (expected.revision, expected.value)

@@ -235,22 +235,30 @@ FAULTS = (
     _on_vm("X27", "fail-disk", "fail the leader's disk", vm_faults.disk_fails, reboots=True),
 )  # fmt: skip
 BY_ID = {fault.id: fault for fault in FAULTS}
-RESTORE, SITE_LOSS, SNAPSHOT = "X12", "X15", "X19"
-DISK_STALL, UPGRADE, CORRUPTING = "X20", "X21", "X22"
+_ID_BY_NAME = {fault.name: fault.id for fault in FAULTS}
+
+
+def _ids(*fault_names: str) -> tuple[str, ...]:
+    return tuple(_ID_BY_NAME[name] for name in fault_names)
+
+
+RESTORE, SITE_LOSS, SNAPSHOT = _ids("restore-snapshot", "lose-site", "force-snapshot")
+DISK_STALL, UPGRADE, CORRUPTING = _ids("stall-disk", "upgrade-members", "reject-transaction")
 THROTTLE_REQUIREMENT = "members that are not virtual machines; on a VM, use slow-disk"
 MANAGED_REQUIREMENT = "a lab that was created without --stock or --blank"
-# The default faults of a plain drill.
+# The default faults of a plain drill: all but lose-site, break-link and partition-one-way.
 STANDARD = tuple(f"X{number}" for number in (*range(1, 15), *range(18, 28)))
+_LEADER_FAULTS = _ids("kill-leader", "freeze-leader", "isolate-leader")
 # The default faults when testing settings or sites: their outcome depends on the timeouts and the
 # network.
-REHEARSAL = ("X2", "X3", "X4", "X15", "X16", "X17")
+REHEARSAL = _LEADER_FAULTS + _ids("lose-site", "break-link", "partition-one-way")
 
 
 def runbook(size: int) -> tuple[str, ...]:
-    """Return the default faults for the user's data. X9 is last because it shrinks the database."""
+    """Return the default faults for the user's data. Defragmenting shrinks it, so that is last."""
     if size < FAULT_TOLERANT_SIZE:
-        return ("X2", "X9")
-    return ("X1", "X2", "X3", "X4", "X7", "X10", "X9")
+        return _ids("kill-leader", "defragment")
+    return _ids("kill-follower") + _LEADER_FAULTS + _ids("kill-all", "replace-member", "defragment")
 
 
 def find(name: str) -> Fault:
@@ -316,9 +324,14 @@ def _unmet_requirements(
     """Return what the cluster lacks for each fault that cannot run on it, by the fault's ID."""
     requirements = {f.id: "a lab" for f in FAULTS if local and f.needs_nodes}
     if size < FAULT_TOLERANT_SIZE:
-        requirements |= dict.fromkeys(("X16", "X17", "X19", "X20"), "at least three members")
+        requirements |= dict.fromkeys(
+            _ids("break-link", "partition-one-way", "force-snapshot", "stall-disk"),
+            "at least three members",
+        )
     if size == 1:
-        requirements |= dict.fromkeys(("X10", "X11", "X14"), "a follower")
+        requirements |= dict.fromkeys(
+            _ids("replace-member", "corrupt-follower", "throttle-disks"), "a follower"
+        )
     if sites is None:
         requirements[SITE_LOSS] = "--sites"
     else:
@@ -326,7 +339,7 @@ def _unmet_requirements(
     if lab and not lab.configures_cluster:
         requirements |= {f.id: MANAGED_REQUIREMENT for f in FAULTS if f.needs_managed}
     if lab and vm_faults.supported(lab):
-        requirements["X14"] = THROTTLE_REQUIREMENT
+        requirements[_ID_BY_NAME["throttle-disks"]] = THROTTLE_REQUIREMENT
     else:
         requirements |= {f.id: vm_faults.REQUIREMENT for f in FAULTS if f.needs_vms}
     if not local:

@@ -107,27 +107,38 @@ def _keeping_writes(
             with inject():
                 ledger.stopping.set()
         except OutageError as error:
-            outage = error
+            outage = error  # raised last, because a data loss matters more
     ready, damaged = _wait_for_members(injector)
     lost = _lost_writes(target, ledger, ready)
     with suppress(LabtoolError):
         ledger.clear((ready or target.urls)[0])
     if lost or damaged:
-        total = len(ledger.acknowledged)
-        problems = [f"lost {len(lost)} of {total} acknowledged writes"] if lost else []
-        if damaged:
-            problems.append(f"{', '.join(damaged)} cannot start with the data on disk")
-        if not ready:
-            problems.append(f"none of {total} acknowledged writes can be read")
-        raise DataLossError(
-            "; ".join(problems),
-            lost if ready else ledger.acknowledged,
-            cause="\n".join(f"{name}: {error}" for name, error in damaged.items()),
-            next_step=_recovery(target, [*damaged], has_quorum=bool(ready)),
-        )
+        raise _data_loss(target, ledger, lost, damaged, has_quorum=bool(ready))
     if outage:
         raise outage
     yield
+
+
+def _data_loss(
+    target: Target,
+    ledger: Ledger,
+    lost: Sequence[Operation],
+    damaged: Mapping[str, str],
+    *,
+    has_quorum: bool,
+) -> DataLossError:
+    total = len(ledger.acknowledged)
+    problems = [f"lost {len(lost)} of {total} acknowledged writes"] if lost else []
+    if damaged:
+        problems.append(f"{', '.join(damaged)} cannot start with the data on disk")
+    if not has_quorum:
+        problems.append(f"none of {total} acknowledged writes can be read")
+    return DataLossError(
+        "; ".join(problems),
+        lost if has_quorum else ledger.acknowledged,
+        cause="\n".join(f"{name}: {error}" for name, error in damaged.items()),
+        next_step=_recovery(target, [*damaged], has_quorum=has_quorum),
+    )
 
 
 def _lost_writes(target: Target, ledger: Ledger, urls: Sequence[str]) -> list[Operation]:
@@ -155,6 +166,9 @@ def _wait_for_ledger(target: Target, ledger: Ledger) -> None:
 
 def _wait_for_members(injector: FaultInjector) -> tuple[list[str], Mapping[str, str]]:
     """Wait until each member is ready or has damaged data, or too many have for a quorum.
+
+    The logs of the members that are down are read at intervals. An error in a log counts only if
+    that member is still down an interval later.
 
     Returns:
         The URLs of the ready members, and etcd's error for each damaged one.

@@ -64,6 +64,7 @@ def supported() -> bool:
 def _install_filter(libc: ctypes.CDLL) -> int:
     """Install the filter in this process, and return the descriptor for its notifications."""
     seccomp, fsync, fdatasync = _SYSTEM_CALLS[platform.machine()]
+    # A BPF program. Each row is: operation, rows to skip if true, rows to skip if false, operand.
     instructions = (
         (_LOAD, 0, 0, 0),  # the number of the system call
         (_JUMP_IF_EQUAL, 2, 0, fsync),
@@ -88,8 +89,9 @@ def _supervise(listener: int, gate: Path) -> NoReturn:
             # A signal can interrupt the call at any point, which withdraws its notification.
             with suppress(FileNotFoundError, InterruptedError):
                 notification = fcntl.ioctl(listener, _RECEIVE, bytes(_NOTIFICATION_BYTES))
-                fcntl.flock(file, fcntl.LOCK_SH)
+                fcntl.flock(file, fcntl.LOCK_SH)  # blocks during a stall
                 fcntl.flock(file, fcntl.LOCK_UN)
+                # struct seccomp_notif_resp: the notification's ID, a result, an error and flags.
                 response = notification[:8] + struct.pack("qiI", 0, 0, _FLAG_CONTINUE)
                 fcntl.ioctl(listener, _SEND, response)
 
@@ -102,6 +104,7 @@ def _main(gate: str, *command: str) -> None:
     if os.fork():
         os.close(listener)
         os.execv(command[0], command)  # noqa: S606 - the command keeps this PID
+    # The child is the supervisor. It must end with the command, which may already have exited.
     libc.prctl(_SET_PDEATHSIG, ctypes.c_ulong(signal.SIGKILL))
     if os.getppid() == parent:
         _supervise(listener, Path(gate))

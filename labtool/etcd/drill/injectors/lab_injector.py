@@ -224,6 +224,8 @@ class LabInjector:
             "API": [partial(connect_to_api, self._topology)],
         }
 
+    # -- Before and after a drill
+
     def plan(self, flags: Mapping[str, str], seconds: float | None) -> dict[str, list[str]]:
         """Return the flags that each member still needs in order to run with `flags`.
 
@@ -308,6 +310,8 @@ class LabInjector:
 
         return parallel.each(measure, links)
 
+    # -- Faults on any node
+
     def block(self, links: Sequence[Link]) -> AbstractContextManager[None]:
         """Drop data at the receiving node."""
         sources: dict[str, list[str]] = {}
@@ -335,6 +339,8 @@ class LabInjector:
     def throttle_disk(self, name: str) -> AbstractContextManager[None]:
         """Limit the write IOPS of a member's cgroup."""
         return self._inject([name], _DISK_THROTTLED)
+
+    # -- Faults on virtual machines, and their effects
 
     def cut_power(self, names: Sequence[str]) -> AbstractContextManager[None]:
         """Cut the power to the members' VMs, and boot them on exit."""
@@ -367,6 +373,8 @@ class LabInjector:
     def log(self, name: str) -> str:
         """Return the end of a member's log."""
         return self._output(name, _UNIT_LOG if self._topology.etcd_external else _POD_LOG)
+
+    # -- Repair and maintenance procedures
 
     @contextmanager
     def limit_quota(self, quota: int) -> Iterator[None]:
@@ -406,6 +414,8 @@ class LabInjector:
 
         options = renew.RenewalRequest(names=("etcd-server", "etcd-peer"))
         renew.renew_locked(self._topology, self._provider, Console(quiet=True), options)
+
+    # -- Running scripts on the nodes
 
     def _output(self, name: str, script: str) -> str:
         node = self._topology.node(name)

@@ -3,6 +3,8 @@
 links.Links starts this module as a process, and sends it commands as JSON lines on standard input.
 A link is a pair of member names: the sender and the receiver.
 
+    connecting member -> proxy (_accept) -> queue (_copy) -> delay (_deliver) -> called member
+
 It is a separate process so that the workload's threads cannot delay its timers. All members are on
 loopback, so it identifies a connecting member by the process that owns the socket (proc_pid_fd(5),
 proc_net(5)).
@@ -20,13 +22,13 @@ import time
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 from labtool.node_scripts.shaper import Shape
 
 HOST = "127.0.0.1"
 # The bytes per read, and the most chunks that may be waiting in each direction.
-_CHUNK, _IN_FLIGHT = 65536, 4096
+_READ_BYTES, _IN_FLIGHT = 65536, 4096
 # A proxy cannot drop packets, so it stalls as TCP would: Linux's minimum retransmission timeout.
 _RETRANSMIT_SECONDS = 0.2
 # Identifying a connection is costly, so a rejection is delayed to slow down a member's retries.
@@ -34,7 +36,19 @@ _REJECT_SECONDS = 5.0
 _BLOCKED_POLL_SECONDS = 0.05
 
 _Link = tuple[str, ...]
-_Stream = tuple[asyncio.StreamReader, asyncio.StreamWriter]
+
+
+class _Stream(NamedTuple):
+    reader: asyncio.StreamReader
+    writer: asyncio.StreamWriter
+
+
+class _Chunk(NamedTuple):
+    due: float  # the time.monotonic() value at which to deliver it
+    data: bytes
+
+
+_END_OF_STREAM = _Chunk(due=0, data=b"")
 
 
 class Proxy:
@@ -56,7 +70,7 @@ class Proxy:
     async def cut(self, links: list[list[str]]) -> None:
         """Reset the connections over these links, and reject new ones."""
         self._cut = {tuple(link) for link in links}
-        self._cut_changed.set()
+        self._cut_changed.set()  # ends the delayed rejections, so that those members retry
         self._cut_changed.clear()
         for writer, link in self._open.items():
             if link in self._cut:
@@ -76,66 +90,75 @@ class Proxy:
 
     async def _ping(self, link: _Link, seconds: float) -> list[float]:
         """Send one byte back and forth through the relay, and return the round-trip times."""
+        # near <-> front, then the relay, then back <-> far
         sockets = (*socket.socketpair(), *socket.socketpair())
-        near, front, back, far = [await asyncio.open_connection(sock=sock) for sock in sockets]
+        near, front, back, far = [
+            _Stream(*await asyncio.open_connection(sock=sock)) for sock in sockets
+        ]
         relay = asyncio.create_task(self._relay(link, front, back))
         samples, end = [], time.monotonic() + seconds
         while (sent := time.monotonic()) < end:
-            for (_, writer), (reader, _) in ((near, far), (far, near)):
-                writer.write(b".")
-                await reader.read(1)
+            for sender, receiver in ((near, far), (far, near)):
+                sender.writer.write(b".")
+                await receiver.reader.read(1)
             samples.append(time.monotonic() - sent)
             await asyncio.sleep(0.02)
-        for _, writer in (near, far):
-            writer.close()
+        near.writer.close()
+        far.writer.close()
         await relay
         return samples
 
     async def _accept(
         self, name: str, backend: int, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
     ) -> None:
-        with suppress(OSError, TypeError):  # a connection that was already reset has no peer name
-            ports = [writer.get_extra_info(end)[1] for end in ("peername", "sockname")]
-            link = (await asyncio.to_thread(self._owner, *ports), name)
-            if link not in self._cut:
-                self._open[writer] = link
-                member = await asyncio.open_connection(HOST, backend)
-                await self._relay(link, (reader, writer), member)
-            else:
+        """Relay a connection to member `name` on port `backend`, or reject it on a cut link."""
+        # OSError includes the timeout of a rejection. TypeError means that the connection was
+        # already reset, and so has no peer name.
+        with suppress(OSError, TypeError):
+            source_port = writer.get_extra_info("peername")[1]
+            proxy_port = writer.get_extra_info("sockname")[1]
+            sender = await asyncio.to_thread(self._owner, source_port, proxy_port)
+            link = (sender, name)
+            if link in self._cut:
                 await asyncio.wait_for(self._cut_changed.wait(), _REJECT_SECONDS)
+            else:
+                self._open[writer] = link
+                member = _Stream(*await asyncio.open_connection(HOST, backend))
+                await self._relay(link, _Stream(reader, writer), member)
         self._open.pop(writer, None)
         writer.close()
 
     async def _relay(self, link: _Link, front: _Stream, back: _Stream) -> None:
         """Copy data in both directions between a connecting member and the one that it calls."""
-        front_reader, front_writer = front
-        back_reader, back_writer = back
         reverse_link = link[::-1]
         await asyncio.gather(
-            self._copy(link, front_reader, back_writer),
-            self._copy(reverse_link, back_reader, front_writer),
+            self._copy(link, front.reader, back.writer),
+            self._copy(reverse_link, back.reader, front.writer),
         )
 
     async def _copy(
         self, link: _Link, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
     ) -> None:
         """Forward data. Reading continues during the delay, so that it does not limit bandwidth."""
-        queue: asyncio.Queue[tuple[float, bytes]] = asyncio.Queue(_IN_FLIGHT)
+        queue: asyncio.Queue[_Chunk] = asyncio.Queue(_IN_FLIGHT)
         delivery = asyncio.create_task(self._deliver(link, queue, writer))
         with suppress(OSError):
-            while data := await reader.read(_CHUNK):
-                shape, now = self._shapes.get(link, Shape()), time.monotonic()
-                stall = _RETRANSMIT_SECONDS + 2 * shape.delay if shape.drops() else 0
-                await queue.put((now + shape.delay_at(now, str(link)) + stall, data))
+            while data := await reader.read(_READ_BYTES):
+                await queue.put(_Chunk(self._due_time(link), data))
         if link in self._blocked:
-            delivery.cancel()
+            delivery.cancel()  # the sender has gone, so the withheld data is lost
         else:
-            await queue.put((0, b""))
+            await queue.put(_END_OF_STREAM)
             await delivery
         writer.close()
 
+    def _due_time(self, link: _Link) -> float:
+        shape, now = self._shapes.get(link, Shape()), time.monotonic()
+        retransmission = _RETRANSMIT_SECONDS + 2 * shape.delay if shape.drops() else 0
+        return now + shape.delay_at(now, str(link)) + retransmission
+
     async def _deliver(
-        self, link: _Link, queue: asyncio.Queue[tuple[float, bytes]], writer: asyncio.StreamWriter
+        self, link: _Link, queue: asyncio.Queue[_Chunk], writer: asyncio.StreamWriter
     ) -> None:
         """Write each queued chunk when it is due. An empty chunk ends the stream."""
         while True:
@@ -162,12 +185,18 @@ class Proxy:
         rows = map(str.split, Path("/proc/net/tcp").read_text(encoding="ascii").splitlines())
         sockets = {f"socket:[{row[9]}]" for row in rows if [row[1][-4:], row[2][-4:]] == ends}
         for name, pid_file in self._pid_files.items():
-            with suppress(OSError):
-                for descriptor in Path("/proc", pid_file.read_text(), "fd").iterdir():
-                    with suppress(OSError):
-                        if str(descriptor.readlink()) in sockets:
-                            return name
+            if _has_open(pid_file, sockets):
+                return name
         return ""
+
+
+def _has_open(pid_file: Path, sockets: set[str]) -> bool:
+    with suppress(OSError):  # the member is not running
+        for descriptor in Path("/proc", pid_file.read_text(), "fd").iterdir():
+            with suppress(OSError):  # it has just closed this descriptor
+                if str(descriptor.readlink()) in sockets:
+                    return True
+    return False
 
 
 async def _serve() -> None:

@@ -269,9 +269,10 @@ def cases(result: DrillResult) -> list[Case]:
     def case(kind: str, name: str, errors: Iterable[str], untested: str = "") -> Case:
         error = "\n".join(errors)
         if error:
-            return Case(f"{_CLASS}.{kind}", name, error, detail, "")
-        return Case(f"{_CLASS}.{kind}", name, "", "", untested)
+            return Case(f"{_CLASS}.{kind}", name, failure=error, detail=detail)
+        return Case(f"{_CLASS}.{kind}", name, skipped=untested)
 
+    # A fault whose title has changed keeps its released title here.
     released = yaml.safe_load(Path(__file__).with_name("case_names.yaml").read_bytes())
     reported = []
     for w in result.windows:

@@ -109,7 +109,8 @@ def upgraded(original: Deployment, old: Path, new: Path) -> Deployment:
         )
     flags: dict[str, str] = {}
     for flag, value in original.flags.items():
-        if _add_flag(flags, flag, value, new):
+        rejection = _add_flag(flags, flag, value, new)
+        if rejection:
             raise UsageError(
                 f"etcd {after} rejects --{flag}={value} of {original.name}",
                 next_step="remove the setting before the upgrade",
@@ -131,13 +132,22 @@ def _add_flag(reproduced: dict[str, str], flag: str, value: str, etcd: Path) -> 
         return "not a known tuning flag"
     if not _LITERAL.fullmatch(value):
         return "not a literal value"
-    spellings = [(stable, value), (f"experimental-{stable}", value)]
-    if gate := settings.CORRUPTION_GATES.get(stable):
-        spellings.insert(0, ("feature-gates", f"{gate}={value}"))
-    for name, text in spellings:
-        # With --version, etcd parses its flags and exits.
-        if not process.run([etcd, f"--{name}={text}", "--version"], check=False).returncode:
+    for name, text in _spellings(stable, value):
+        if _accepts(etcd, f"--{name}={text}"):
             merge = name == "feature-gates" and name in reproduced
             reproduced[name] = f"{reproduced[name]},{text}" if merge else text
             return ""
-    return "etcd {version} rejects the flag or its value"
+    return "etcd {version} rejects the flag or its value"  # `reproduce` fills in the version
+
+
+def _spellings(flag: str, value: str) -> list[tuple[str, str]]:
+    """Return a setting's flag and value in different versions of etcd, newest first."""
+    spellings = [(flag, value), (f"experimental-{flag}", value)]
+    if gate := settings.CORRUPTION_GATES.get(flag):
+        spellings.insert(0, ("feature-gates", f"{gate}={value}"))
+    return spellings
+
+
+def _accepts(etcd: Path, argument: str) -> bool:
+    # With --version, etcd parses its flags and exits.
+    return process.run([etcd, argument, "--version"], check=False).returncode == 0

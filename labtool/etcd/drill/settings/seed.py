@@ -69,6 +69,7 @@ class Seed:
         elif saved > current:
             problem = f"is ahead of the cluster (revision {saved}, against {current})"
         elif current - saved > min(saved - 1, _MAX_MISSING_REVISIONS):
+            # It lacks more than half of all writes, or a very large number of them.
             problem = f"is far behind the cluster (revision {saved} of {current})"
         else:
             return self
@@ -99,7 +100,7 @@ def check_format(file: Path) -> None:
     with file.open("rb") as stream:
         if stream.read(8).startswith(_COMPRESSED):
             raise UsageError(f"{file} is compressed", next_step="decompress it, and pass that file")
-    database_copy.is_copy(file)
+    database_copy.is_copy(file)  # raises an error if the database is truncated
 
 
 def verify_checksum(file: Path) -> None:

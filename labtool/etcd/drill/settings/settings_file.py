@@ -115,6 +115,7 @@ def _document(content: Mapping[Any, Any], directory: Path) -> Source:
 def _manifest(pod: Mapping[str, Any]) -> Source:
     try:
         (container,) = (c for c in pod["spec"]["containers"] if c["name"] == "etcd")
+        # A variable with `valueFrom` becomes "$", so it is reported as not being a literal value.
         variables = {v["name"]: v.get("value", "$").strip() for v in container.get("env") or ()}
         command = ["etcd", *(container.get("command") or ()), *(container.get("args") or ())]
         source = command_line.read(command, variables)
@@ -230,6 +231,7 @@ def _compose(services: Mapping[Any, Any], directory: Path) -> Source | None:
         if isinstance(service, dict) and service.keys() & {"image", "build", "extends"}
     }
     dotenv = _environment_files([".env"], directory)[0] if definitions else {}
+    # `incomplete` is an etcd service whose settings may be in a missing file, which `read` reports.
     members, incomplete = {}, None
     for name, service in definitions.items():
         try:
@@ -237,7 +239,7 @@ def _compose(services: Mapping[Any, Any], directory: Path) -> Source | None:
         except ValueError as error:
             if "etcd" in f"{name} {service.get('image')}":
                 raise ValueError(f"service {name}: {error}") from error
-            continue
+            continue  # errors in other services do not matter
         if _configures_etcd(source.flags) or "config-file" in source.flags:
             members[name] = source
         elif source.unread and "etcd" in name:
@@ -262,6 +264,7 @@ def _service(
     variables, unread = _environment_files(map(text, files), directory)
     environment = service.get("environment")
     if isinstance(environment, dict):
+        # Convert {A: 1, B: null} to the list form, ["A=1", "B"].
         inherited = [key for key, value in environment.items() if value is None]
         environment = [*map("=".join, etcd_flags.from_config(environment).items()), *inherited]
     for item in _as_list(environment):
@@ -269,6 +272,7 @@ def _service(
         # A variable without a value is inherited from the user's shell.
         variables[key] = value.strip() if equals else dotenv.get(key, f"${key}")
     image = text(service.get("image") or "")
+    # The image's entrypoint is unknown, so either of these may identify the program as etcd.
     command = [name, image]
     for part in (service.get("entrypoint") or [], service.get("command") or []):
         command += map(text, part) if isinstance(part, list) else command_line.split(text(part))

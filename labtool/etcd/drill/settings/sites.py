@@ -2,6 +2,11 @@
 
 The file assigns etcd members to sites, such as data centers, and gives the round-trip time, jitter
 and packet loss between each pair of sites.
+
+    sites: {east: [m1, m2], west: 2, backup: 1}  # the members' names, or only their number
+    links:
+      - {between: [east, west], rtt: 40ms, jitter: 5ms, loss: 0.5%}
+    default: {rtt: 10ms}  # for the other pairs
 """
 
 from __future__ import annotations

@@ -12,6 +12,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from functools import partial
 
+from labtool.clients.etcd.responses import NO_LEADER_ID
 from labtool.clients.etcd.target import Target
 from labtool.errors import LabtoolError
 from labtool.etcd.drill.injectors.injector import slowdown
@@ -62,6 +63,7 @@ class LeaderMonitor(Background):
         self.names: dict[str, str] = {}
 
     def _poll_member(self, url: str) -> None:
+        """Sample one member, and reconnect after each error, which faults are bound to cause."""
         pause = _EVERY_SECONDS * self._target.patience
         while not self.stopping.is_set():
             with self._target.client(url) as client:
@@ -122,7 +124,7 @@ def _changes(
 
 def _majority_leader(samples: Sequence[LeaderSample], members: int) -> str:
     """Return the ID of the leader that a majority and the leader itself report, or ""."""
-    votes = Counter(s.leader for s in samples if s.leader != "0")
+    votes = Counter(s.leader for s in samples if s.leader != NO_LEADER_ID)
     leader, count = next(iter(votes.most_common(1)), ("", 0))
     claims_leadership = any(s.member == leader and s.leader == leader for s in samples)
     return leader if claims_leadership and count >= quorum_size(members) else ""
@@ -150,7 +152,7 @@ def elections(samples: Iterable[LeaderSample], start: float, end: float) -> int:
     """Count the leaders first seen within a span, including a re-elected one."""
     first_seen_by_term: dict[int, float] = {}
     for sample in sorted(samples, key=lambda s: s.at):
-        if sample.leader != "0":
+        if sample.leader != NO_LEADER_ID:
             first_seen_by_term.setdefault(sample.term, sample.at)
     # Skip the earliest term, whose leader was elected before sampling began.
     return sum(start <= at < end for at in list(first_seen_by_term.values())[1:])

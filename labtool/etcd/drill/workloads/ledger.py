@@ -11,7 +11,7 @@ import time
 from collections.abc import Sequence
 from contextlib import suppress
 
-from labtool.clients.etcd.client import prefix_range
+from labtool.clients.etcd.client import Client, prefix_range
 from labtool.clients.etcd.responses import decode
 from labtool.clients.etcd.target import Target
 from labtool.errors import LabtoolError
@@ -74,23 +74,26 @@ class Ledger(Background):
             return client.call(name, {**prefix_range(PREFIX), **options})
 
     def _run(self) -> None:
+        """Write through one member until a request fails, then move to the next member."""
         numbers = itertools.count(1)
         for url in itertools.cycle(self._target.urls):
             with suppress(LabtoolError), self._target.client(url) as client:
-                while not self.pause(_PAUSE_SECONDS):
-                    number, start = next(numbers), time.monotonic()
-                    key = f"{PREFIX}{number}"
-                    revision = client.put(key, str(number))
-                    self.acknowledged.append(
-                        Operation(
-                            client="ledger",
-                            op="write",
-                            key=key,
-                            value=number,
-                            start=start,
-                            end=time.monotonic(),
-                            revision=revision,
-                        )
-                    )
+                while not self.pause(_PAUSE_SECONDS):  # true once the ledger is stopping
+                    self.acknowledged.append(_write(client, next(numbers)))
             if self.stopping.is_set():
                 return
+
+
+def _write(client: Client, number: int) -> Operation:
+    start = time.monotonic()
+    key = f"{PREFIX}{number}"
+    revision = client.put(key, str(number))
+    return Operation(
+        client="ledger",
+        op="write",
+        key=key,
+        value=number,
+        start=start,
+        end=time.monotonic(),
+        revision=revision,
+    )

@@ -120,18 +120,20 @@ class StoreClient:
         except NotAppliedError:
             raise
         except LabtoolError:
-            self._observed.operations += pending
+            self._observed.operations += pending  # without an end, because the outcome is unknown
             raise
         revision = revision_of(response)
         outcome = {"end": time.monotonic(), "revision": revision, "header": revision}
-        parts = [
-            response,
-            *(r.get("response_delete_range", {}) for r in response.get("responses", ())),
-        ]
-        deleted = {decode(row["key"]) for part in parts for row in part.get("prev_kvs", ())}
+        deleted = _deleted_keys(response)  # deleting an absent key changes nothing
         self._observed.operations += [
             write.model_copy(update=outcome)
             for write in pending
             if write.value is not None or write.key in deleted
         ]
         return revision
+
+
+def _deleted_keys(response: Json) -> set[str]:
+    """Return the keys that a deletion, or the deletions in a transaction, removed."""
+    nested = [part.get("response_delete_range", {}) for part in response.get("responses", ())]
+    return {decode(row["key"]) for part in (response, *nested) for row in part.get("prev_kvs", ())}

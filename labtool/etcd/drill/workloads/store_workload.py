@@ -15,6 +15,7 @@ from collections import deque
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from functools import partial
+from typing import NamedTuple
 
 from labtool.clients.etcd.metrics import START_TIME
 from labtool.errors import LabtoolError
@@ -41,6 +42,14 @@ _TTL_SECONDS = 2
 _SNAPSHOTS = "etcd_network_snapshot_receive_success"
 
 
+class _SnapshotCount(NamedTuple):
+    """How many snapshots a member's process had received when its metrics were read."""
+
+    read_at: float
+    process_start: float = 0.0
+    received: float = 0.0
+
+
 class StoreWorkload(Background):
     """Runs the clients and watches for the duration of a `with` block."""
 
@@ -55,8 +64,7 @@ class StoreWorkload(Background):
         # A watch from an earlier revision would make etcd read the history of the user's data.
         self._recent = deque([revision], maxlen=_RECENT)
         self.no_compaction = threading.Lock()  # holding it suspends the periodic compaction
-        # By member: when its metrics were last read, its start time and its number of snapshots.
-        self._snapshot_counts = {m.name: (time.monotonic(), 0.0, 0.0) for m in cluster.members}
+        self._snapshot_counts = {m.name: _SnapshotCount(time.monotonic()) for m in cluster.members}
         watchers = (self._follow, self._watch_briefly, self._watch_future)
         super().__init__(
             [
@@ -95,14 +103,20 @@ class StoreWorkload(Background):
         """
         with self._target.client(member.client_url) as client:
             asked, metrics = time.monotonic(), client.metrics()
-        started = metrics.value(START_TIME) or 0
-        count = metrics.value(_SNAPSHOTS) or 0
-        since, earlier_start, earlier_count = self._snapshot_counts[member.name]
-        if count > (earlier_count if started == earlier_start else 0):
-            self.observed.snapshots.append(Incident(member.name, since, time.monotonic()))
-        self._snapshot_counts[member.name] = (asked, started, count)
+        current = _SnapshotCount(
+            read_at=asked,
+            process_start=metrics.value(START_TIME) or 0,
+            received=metrics.value(_SNAPSHOTS) or 0,
+        )
+        previous = self._snapshot_counts[member.name]
+        restarted = current.process_start != previous.process_start  # which resets the metric
+        if current.received > (0 if restarted else previous.received):
+            incident = Incident(member.name, start=previous.read_at, end=time.monotonic())
+            self.observed.snapshots.append(incident)
+        self._snapshot_counts[member.name] = current
 
     def _run_client(self, number: int) -> None:
+        """Start at member `number`, and move to the next after each batch of requests or error."""
         rng = random.Random(number)  # noqa: S311 - not used for security
         for member in itertools.islice(itertools.cycle(self.cluster.members), number, None):
             with suppress(LabtoolError), self.connect(member, f"store-{number}") as client:

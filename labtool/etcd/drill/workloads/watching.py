@@ -41,6 +41,7 @@ class Watcher(Background):
     def __enter__(self) -> Self:
         with self._target.client(self._target.urls[0]) as client:
             first = revision_of(client.range(self._prefix)) + 1
+        # This empty record tells `_run` the revision to start from.
         self.watches.append(Watch(self._names[0], first))
         return super().__enter__()
 
@@ -52,6 +53,7 @@ class Watcher(Background):
                 reached, deadline = next_revision, time.monotonic() + seconds
             time.sleep(_PAUSE_SECONDS)
         self.__exit__()
+        # With this empty record, the checks report any events that never arrived.
         last = self.watches[-1]
         self.watches.append(Watch(last.member, last.next_revision, must_reach=revision))
 
@@ -84,7 +86,7 @@ def record_watch(channel: Channel, prefix: str, watch: Watch, done: Callable[[],
             if time.monotonic() > progress_due:
                 call.send({"progress_request": {}})
                 progress_due = time.monotonic() + _PROGRESS_SECONDS
-            with suppress(TimeoutError):
+            with suppress(TimeoutError):  # the member was silent; the call remains usable
                 for response in map(WatchResponse.read, call.receive(_PROGRESS_SECONDS)):
                     watch.responses.append(response)
                     if canceled := response.canceled:

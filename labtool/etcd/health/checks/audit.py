@@ -141,10 +141,13 @@ def encryption_keys(evidence: Evidence) -> Iterator[HealthFinding]:
         yield HealthFinding(Level.OK, f"encryption at rest is not used on {', '.join(keys)}")
         return
     for writer, writer_config in keys.items():
+        write_keys = {resource: _keys_for(writer_config, resource)[0] for resource in resources}
         failing_readers = [
             reader
             for reader, config in keys.items()
-            if any(_keys_for(writer_config, r)[0] not in _keys_for(config, r) for r in resources)
+            if any(
+                write_keys[resource] not in _keys_for(config, resource) for resource in resources
+            )
         ]
         outcome = "cannot be read" if failing_readers else "can be read"
         yield finding_for(
@@ -184,6 +187,8 @@ def _keys_for(config: dict[str, list[Any]], resource: str) -> list[Any]:
 
 def serving_certificates(evidence: Evidence) -> Iterator[HealthFinding]:
     """A5: each API server's certificate is valid for every name that can be routed to it."""
+    # Each route is the server that a kubelet is pinned to, or None for a load balancer, and its
+    # endpoint. A server without a known address looks like a load balancer too.
     routes = [(_pinned_to(evidence, m), m.endpoint) for m in evidence.machines if m.endpoint]
     unknown = _servers_with_unknown_address(evidence)
     for server in _servers(evidence):
@@ -201,9 +206,7 @@ def serving_certificates(evidence: Evidence) -> Iterator[HealthFinding]:
                     f"cannot tell whether {', '.join(uncertain)} can lead to {server.name}, "
                     f"because the --advertise-address of {unknown} is unknown"
                 )
-        # The `kubernetes` Service has the first address of the first Service CIDR.
-        for cidr in settings.split(server.apiserver.get("service-cluster-ip-range", ""))[:1]:
-            required.add(str(ipaddress.ip_network(cidr, strict=False)[1]))
+        required |= _service_address(server)
         absent = missing_names(server.serving[0], sorted(required))
         subject = f"the API server certificate on {server.name}"
         yield finding_for(
@@ -216,6 +219,12 @@ def serving_certificates(evidence: Evidence) -> Iterator[HealthFinding]:
         )
         fix = "renew it (kubeadm certs renew apiserver)"
         yield check_validity(server.serving[0], subject, fix, server.name)
+
+
+def _service_address(server: NodeFacts) -> set[str]:
+    """Return the address of the `kubernetes` Service: the first of the first Service CIDR."""
+    cidrs = settings.split(server.apiserver.get("service-cluster-ip-range", ""))
+    return {str(ipaddress.ip_network(cidrs[0], strict=False)[1])} if cidrs else set()
 
 
 def stale_members(evidence: Evidence) -> Iterator[HealthFinding]:

@@ -20,19 +20,28 @@ from labtool.model.flags import parse_flags
 
 def unsafe_flags(evidence: Evidence) -> Iterator[HealthFinding]:
     """S19: no member runs with a flag that voids etcd's guarantees."""
+    if evidence.machines:
+        yield from _flags_on_nodes(evidence)
+    else:
+        yield from _flags_on_command_lines(evidence)
+
+
+def _flags_on_nodes(evidence: Evidence) -> Iterator[HealthFinding]:
     for node in (m for m in evidence.machines if m.has_member):
         if not node.etcd:
             yield skipped(f"cannot read etcd's settings on {node.name}")
             continue
         safe = HealthFinding(Level.OK, f"{node.name} has no unsafe flags", node.name, limit="none")
         yield from _flag_warnings(node.name, node.etcd) or [safe]
-    if evidence.machines:
-        return
+
+
+def _flags_on_command_lines(evidence: Evidence) -> Iterator[HealthFinding]:
     for name, arguments in evidence.command_lines.items():
         flags = parse_flags(arguments)
         safe = HealthFinding(Level.OK, f"{name} has no unsafe flags on its command line", name)
         # With a configuration file, etcd ignores its other flags.
-        yield from () if "config-file" in flags else _flag_warnings(name, flags) or [safe]
+        if "config-file" not in flags:
+            yield from _flag_warnings(name, flags) or [safe]
     unread = [s.name for s in evidence.cluster.responding if s.name not in evidence.command_lines]
     if unread:
         yield skipped(f"reading the command line of {', '.join(unread)} {NEEDS_NODES}")
@@ -44,11 +53,11 @@ def _flag_warnings(member: str, flags: Mapping[str, str]) -> list[HealthFinding]
         HealthFinding(
             Level.WARNING,
             f"{member} runs with {flag}: {flag.risk}",
-            member,
-            str(flag),
-            "none",
-            f"remove {flag.name} from the member's flags, ETCD_* variables or configuration file, "
-            "then restart it",
+            member=member,
+            value=str(flag),
+            limit="none",
+            advice=f"remove {flag.name} from the member's flags, ETCD_* variables or configuration "
+            "file, then restart it",
         )
         for flag in known_bugs.unsafe_flags(flags)
     ]
@@ -75,7 +84,9 @@ def _bugs_of(evidence: Evidence, version: str, names: Sequence[str]) -> Iterator
     if running < known_bugs.OLDEST:
         message = f"{subject} no longer gets fixes, and labtool does not list its bugs"
         fix = "upgrade one minor version at a time"
-        yield HealthFinding(Level.WARNING, message, "", version, f">= {known_bugs.OLDEST}", fix)
+        yield HealthFinding(
+            Level.WARNING, message, value=version, limit=f">= {known_bugs.OLDEST}", advice=fix
+        )
         return
     fixes = {bug: Version(v) for bug in known_bugs.bugs() if (v := bug.fix_for(version))}
     if not fixes:

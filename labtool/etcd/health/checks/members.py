@@ -23,7 +23,8 @@ from labtool.model.spec.quorum import failure_tolerance
 def member_lists(evidence: Evidence) -> Iterator[HealthFinding]:
     """S2: all members report the same member list."""
     reporting = [s for s in evidence.cluster.responding if s.members]
-    if not reporting or len(reporting) == 1 < len(evidence.cluster.members):
+    required_lists = 2 if len(evidence.cluster.members) > 1 else 1
+    if len(reporting) < required_lists:
         yield skipped("fewer than two members returned a member list")
         return
     most_common, _ = Counter(s.members for s in reporting).most_common(1)[0]
@@ -191,6 +192,7 @@ def data_consistency(evidence: Evidence) -> Iterator[HealthFinding]:
     if len(reported) < required_hashes:
         yield skipped("fewer than two members report a hash")
         return
+    # Hashes are comparable only between members that were compacted at the same revision.
     compacted = {h.compacted for h in reported.values()}
     same = len({(h.compacted, h.value) for h in reported.values()}) == len(compacted)
     per_member = ", ".join(f"{name}: {h.value:08x}" for name, h in reported.items())

@@ -14,6 +14,7 @@ from itertools import combinations
 from labtool.clients.etcd.cluster_status import MemberStatus
 from labtool.clients.etcd.error_messages import NO_USER
 from labtool.clients.etcd.metrics import START_TIME, Metrics
+from labtool.clients.etcd.responses import Status
 from labtool.etcd.health import space as database_space
 from labtool.etcd.health.evidence import Evidence
 from labtool.etcd.health.finding import HealthFinding, Impact, Level, finding_for, skipped
@@ -52,38 +53,50 @@ MIN_SAMPLES = 100
 def space(evidence: Evidence) -> Iterator[HealthFinding]:
     """S8: the database is well below its quota, and is not heavily fragmented."""
     for member in evidence.cluster.responding:
-        status = member.status
-        if status is None:
+        if member.status is None:
             continue
-        quota = member.quota
-        if not quota and member.metrics is None:
+        if not member.quota and member.metrics is None:
             yield _no_metrics(member)
             continue
-        share = status.size / quota if quota else 0.0
-        yield finding_for(
-            share < FULL_WARNING,
-            Level.FAILED if share >= FULL_FAILED else Level.WARNING,
-            f"{member.name} uses {format_size(status.size)} of {format_size(quota)}, {share:.0%}"
-            " of its quota"
-            if quota
-            else f"{member.name} uses {format_size(status.size)}; no quota reported",
-            member=member.name,
-            value=f"{share:.1%}",
-            limit=f"< {FULL_WARNING:.0%}",
-            advice=database_space.advice(evidence),
-            impact=Impact.OUTAGE,
+        yield _quota_usage(evidence, member, member.status.size)
+        yield from _fragmentation(evidence, member.name, member.status)
+    yield from _growth(evidence)
+
+
+def _quota_usage(evidence: Evidence, member: MemberStatus, size: int) -> HealthFinding:
+    if quota := member.quota:
+        share = size / quota
+        usage = f"{format_size(size)} of {format_size(quota)}, {share:.0%} of its quota"
+    else:
+        share = 0.0
+        usage = f"{format_size(size)}; no quota reported"
+    return finding_for(
+        share < FULL_WARNING,
+        Level.FAILED if share >= FULL_FAILED else Level.WARNING,
+        f"{member.name} uses {usage}",
+        member=member.name,
+        value=f"{share:.1%}",
+        limit=f"< {FULL_WARNING:.0%}",
+        advice=database_space.advice(evidence),
+        impact=Impact.OUTAGE,
+    )
+
+
+def _fragmentation(evidence: Evidence, name: str, status: Status) -> Iterator[HealthFinding]:
+    used = status.in_use / status.size if status.size else 1.0
+    if used < FRAGMENTED and status.in_use > DEFRAG_MIN_BYTES:
+        yield HealthFinding(
+            Level.WARNING,
+            f"{name} is fragmented: {format_size(status.in_use)} of "
+            f"{format_size(status.size)} in use",
+            member=name,
+            value=f"{used:.0%}",
+            limit=f">= {FRAGMENTED:.0%}",
+            advice=evidence.target.command("defrag"),
         )
-        used = status.in_use / status.size if status.size else 1.0
-        if used < FRAGMENTED and status.in_use > DEFRAG_MIN_BYTES:
-            yield HealthFinding(
-                Level.WARNING,
-                f"{member.name} is fragmented: {format_size(status.in_use)} of "
-                f"{format_size(status.size)} in use",
-                member.name,
-                f"{used:.0%}",
-                f">= {FRAGMENTED:.0%}",
-                evidence.target.command("defrag"),
-            )
+
+
+def _growth(evidence: Evidence) -> Iterator[HealthFinding]:
     seconds = database_space.seconds_to_quota(evidence)
     horizon = GROWTH_HORIZON if evidence.window >= COMPACTION_INTERVAL else 2 * COMPACTION_INTERVAL
     if seconds is not None and seconds < horizon:
@@ -250,8 +263,6 @@ def clocks(evidence: Evidence) -> Iterator[HealthFinding]:
 
 def _min_skew(first: MemberStatus, second: MemberStatus) -> float:
     """Return a lower bound for the skew between two members' clocks, in seconds."""
-    return max(
-        first.clock_offset[0] - second.clock_offset[1],
-        second.clock_offset[0] - first.clock_offset[1],
-        0.0,
-    )
+    first_low, first_high = first.clock_offset
+    second_low, second_high = second.clock_offset
+    return max(first_low - second_high, second_low - first_high, 0.0)
