@@ -112,10 +112,18 @@ def _pulse(topology: Topology, agent: Agent, previous: Sample) -> Sample:
 
 def _with_sockets(topology: Topology, agent: Agent, sample: Sample) -> Sample:
     """Add the node's sockets, open API watches and client certificate names to a sample."""
-    processes = sample.processes.values()
+    common_names = _client_certificate_names(agent, sample)
+    api_start_times = [p["started"] for p in sample.processes.values() if p["name"] == API_SERVER]
+    sockets = agent.call("sockets", sample.processes, topology.api_service_address)
+    watches = agent.call("watches", min(api_start_times)) if api_start_times else []
+    return replace(sample, sockets=sockets, watches=watches, common_names=common_names)
+
+
+def _client_certificate_names(agent: Agent, sample: Sample) -> dict[str, str]:
+    """Return the common name of each parsable client certificate, by the flag that names it."""
     flag_by_path = {
         path: flag
-        for process in processes
+        for process in sample.processes.values()
         for flag, path in process["certificate_flags"].items()
         if flag in CERTIFICATE_FLAGS.values()
     }
@@ -125,17 +133,7 @@ def _with_sockets(topology: Topology, agent: Agent, sample: Sample) -> Sample:
             common_names[flag_by_path[path]] = x509_info.common_name(
                 x509.load_pem_x509_certificate(pem.encode())
             )
-    api_server_start_times = [
-        process["started"] for process in processes if process["name"] == API_SERVER
-    ]
-    return replace(
-        sample,
-        sockets=agent.call("sockets", sample.processes, topology.api_service_address),
-        watches=agent.call("watches", min(api_server_start_times))
-        if api_server_start_times
-        else [],
-        common_names=common_names,
-    )
+    return common_names
 
 
 class Monitor:
@@ -202,6 +200,7 @@ class Monitor:
         return survey(topology, samples, self._leases)
 
     def _follow_states(self) -> None:
+        """Poll which nodes exist and run, and start a thread for each new one."""
         followed: set[Node] = set()
         while not self._closed.is_set():
             self._topology = lab.current(self._topology)
@@ -211,7 +210,7 @@ class Monitor:
                 states = {}
                 self._report(ProviderError("failed to list the nodes", cause=str(error)))
             if states != self._states:
-                if self._states:
+                if self._states:  # the first reading is not a change
                     self.alert()
                 self._states = states
                 self._changed.set()
@@ -221,6 +220,10 @@ class Monitor:
             self._closed.wait(self._intervals.pulse)
 
     def _follow_leases(self) -> None:
+        """Poll the Leases, and reconnect after every error.
+
+        While the API is down, the last holders are shown for as long as they would keep working.
+        """
         valid_until = 0.0
         while not self._closed.is_set():
             with suppress(LabtoolError), closing(Api(self._topology, _API_TIMEOUT_SECONDS)) as api:
@@ -236,6 +239,7 @@ class Monitor:
             self._closed.wait(1)
 
     def _follow_node(self, node: Node) -> None:
+        """Sample a node. Whenever its agent fails, show it as unreachable and reconnect."""
         while not self._closed.is_set():
             if self._states.get(node.name) == RUNNING:
                 agent = Agent(self._topology, self._provider, node)
@@ -246,19 +250,23 @@ class Monitor:
 
     def _sample(self, agent: Agent) -> None:
         """Request pulses until closed. Reread the sockets after a change, or when they are due."""
-        previous, sockets_at = Sample(), None
+        previous = Sample()
+        is_first = True
+        sockets_read_at = 0.0
         while not self._closed.is_set():
             sample = _pulse(self._topology, agent, previous)
             now = time.monotonic()
-            if sockets_at is not None and sample != previous:
+            has_changed = not is_first and sample != previous
+            if has_changed:
                 self.alert()
                 self._store(agent.node, sample)  # an election must not wait for the sockets
-            are_sockets_due = sockets_at is None or now > sockets_at + self._intervals.sockets
-            if are_sockets_due or sample != previous:
+            are_sockets_due = is_first or now > sockets_read_at + self._intervals.sockets
+            if are_sockets_due or has_changed:
                 sample = _with_sockets(self._topology, agent, sample)
-                sockets_at = now
+                sockets_read_at = now
             self._store(agent.node, sample)
             previous = sample
+            is_first = False
             self._closed.wait(self._intervals.pulse)
 
     def _store(self, node: Node, sample: Sample) -> None:

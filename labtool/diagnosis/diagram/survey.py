@@ -2,6 +2,9 @@
 
 It compares them with the components and connections that plan/components.py lists for the lab, so
 the snapshot also shows what should be running or connected but is not.
+
+`_Instances` first matches processes to components. `_Connections` then turns each socket of those
+processes into a connection, and adds the expected connections that have no socket.
 """
 
 from __future__ import annotations
@@ -9,6 +12,7 @@ from __future__ import annotations
 import ipaddress
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace
+from typing import NamedTuple
 
 from labtool.diagnosis.diagram.snapshot import (
     LEADER,
@@ -46,6 +50,7 @@ _OCCASIONAL_CLIENTS = {"keepalived", "headlamp"}
 _STALLED_RETRANSMITS = 3
 _SEPARATE = "separate cluster"
 _ROLE_PROBLEMS = {NO_LEADER: "is running without quorum", _SEPARATE: "runs a separate cluster"}
+_NODE_LOCAL = {RunsAs.STATIC_POD, RunsAs.SYSTEMD_UNIT}
 _LOOPBACK_BINDS = {Bind.LOOPBACK, Bind.EACH_LOOPBACK, Bind.LOOPBACK_IPV4}
 
 
@@ -99,6 +104,7 @@ def survey(
 
 def _etcd_roles(topology: Topology, samples: Mapping[str, Sample]) -> dict[str, str]:
     """Return the role of each etcd member in the lab's cluster, by node."""
+    # The diagnosis can already tell clusters apart, so pass it the samples in its own format.
     views = {
         node: NodeFacts(
             etcd={
@@ -137,7 +143,13 @@ def _is_process_of(process: Json, component: Component) -> bool:
 
 
 class _Instances:
-    """The component instances on all nodes, with their state, election role and API identity."""
+    """The component instances on all nodes, with their state, election role and API identity.
+
+    Attributes:
+        by_key: each instance, by (component, node). The node is empty if it runs nowhere.
+        by_pid: the same instances, by (node, PID).
+        calls: the components that each instance should connect to, by (component, node).
+    """
 
     def __init__(
         self, topology: Topology, samples: Mapping[str, Sample], leases: Mapping[str, str]
@@ -231,6 +243,19 @@ def _state(sample: Sample, component: Component, processes: dict[str, Json]) -> 
     return "not responding" if component.name == ETCD and not sample.etcd_role else RUNNING
 
 
+class _Expected(NamedTuple):
+    """An expected connection that has no socket.
+
+    Attributes:
+        node: the target's node; empty if any instance would do.
+        is_permanent: whether it should always be open, so that its absence is a fault.
+    """
+
+    target: str
+    node: str
+    is_permanent: bool
+
+
 class _Connections:
     """The observed connections, and the expected ones that were not observed."""
 
@@ -258,6 +283,7 @@ class _Connections:
         for node, sample in self._samples.items():
             for socket in sample.sockets:
                 link = self._observed(node, socket)
+                # One working socket is enough for a connection to count as established.
                 if link and (_key(link) not in observed or link.state is LinkState.ESTABLISHED):
                     observed[_key(link)] = link
         links = list(observed.values())
@@ -272,7 +298,7 @@ class _Connections:
         source = self._instances.by_pid.get((node, socket["pid"]))
         if source is None or source.state != RUNNING:
             return None
-        if "path" in socket:
+        if "path" in socket:  # a Unix socket
             server = self._instances.by_pid.get((node, socket["server"]))
             return self._link(source, server.component, node, socket["path"]) if server else None
         address, number = socket["peer"]
@@ -293,29 +319,37 @@ class _Connections:
 
     def _link(self, source: Instance, target: str, node: str, port: Port | str) -> Connection:
         """Build a connection, which counts as established unless its target is down."""
-        sample, reason = self._samples[source.node], ""
-        server = self._instances.by_key.get((target, node))
-        are_etcd_peers = server and source.component == ETCD and target == ETCD
-        if server and server.state != RUNNING:
-            reason = "the target is down"
-        elif source.component == BALANCER and sample.backends.get(node) == "DOWN":
-            reason = "the health check fails"
-        elif are_etcd_peers and sample.etcd_cluster != self._samples[node].etcd_cluster:
-            reason = "the cluster IDs differ"
-        flag = CERTIFICATE_FLAGS.get((source.component, target), "")
-        tls = ""
-        if isinstance(port, Port):
-            if port.client_certificate:
-                tls = "mTLS"
-            elif port.tls:
-                tls = "TLS"
-            port = f"{port.number}/{port.protocol}"
-        state = LinkState.MISSING if reason else LinkState.ESTABLISHED
-        identity = (
-            source.identity if target in _API_ENTRY_POINTS else sample.common_names.get(flag, "")
+        reason = self._why_missing(source, target, node)
+        return Connection(
+            source=source.component,
+            source_node=source.node,
+            target=target,
+            target_node=node,
+            port=f"{port.number}/{port.protocol}" if isinstance(port, Port) else port,
+            tls=_tls_label(port) if isinstance(port, Port) else "",
+            state=LinkState.MISSING if reason else LinkState.ESTABLISHED,
+            identity=self._client_identity(source, target),
+            reason=reason,
         )
-        ends = (source.component, source.node, target, node)
-        return Connection(*ends, port, tls, state, identity, reason=reason)
+
+    def _why_missing(self, source: Instance, target: str, node: str) -> str:
+        """Return why a connection cannot work even if it has a socket, or "" if it can."""
+        sample = self._samples[source.node]
+        server = self._instances.by_key.get((target, node))
+        if server and server.state != RUNNING:
+            return "the target is down"
+        if source.component == BALANCER and sample.backends.get(node) == "DOWN":
+            return "the health check fails"
+        are_etcd_peers = server and source.component == ETCD and target == ETCD
+        if are_etcd_peers and sample.etcd_cluster != self._samples[node].etcd_cluster:
+            return "the cluster IDs differ"
+        return ""
+
+    def _client_identity(self, source: Instance, target: str) -> str:
+        if target in _API_ENTRY_POINTS:
+            return source.identity
+        flag = CERTIFICATE_FLAGS.get((source.component, target), "")
+        return self._samples[source.node].common_names.get(flag, "")
 
     def _absent(self, source: Instance, links: list[Connection]) -> Iterator[Connection]:
         """Yield an instance's expected connections that are not in `links`, as missing or idle."""
@@ -334,44 +368,38 @@ class _Connections:
             else:
                 yield replace(link, state=LinkState.IDLE)
 
-    def _expected(
-        self, source: Instance, reached: set[tuple[str, str]]
-    ) -> Iterator[tuple[str, str, bool]]:
-        """Yield (target, node, permanent) for each expected connection that has no socket.
-
-        `permanent` is true if the connection should always be open, so that its absence is a fault.
-        `reached` holds the (component, node) pairs that the source is connected to. An empty node
-        in the result means that any instance of the target would do.
-        """
+    def _expected(self, source: Instance, reached: set[tuple[str, str]]) -> Iterator[_Expected]:
+        """Yield what a source lacks, given the (component, node) pairs that it is connected to."""
         name, components = source.component, self._instances.components
         calls = self._instances.calls.get((name, source.node), components[name].calls)
         reached_components = {target for target, _ in reached}
         for target in (call for call in calls if call in components):
-            nodes = [instance.node for instance in self._instances.of_component(target)]
-            if name == target == ETCD:  # a second cluster, such as for Events, has its own peers
-                is_main = source.node in self._main_etcd
-                nodes = [node for node in nodes if (node in self._main_etcd) == is_main]
+            nodes = self._target_nodes(source, target)
             local_node = source.node if source.node in nodes else ""
             ports = components[target].ports
-            has_tcp_peers = target == name and ports and ports[0].protocol == "tcp"
+            is_peer = target == name
+            has_tcp_peers = is_peer and ports and ports[0].protocol == "tcp"
             if name == BALANCER or has_tcp_peers:
                 # HAProxy connects to every backend, and peers such as etcd members to each other.
-                # Only the connections between peers are always open.
                 absent = [n for n in nodes if n != source.node and (target, n) not in reached]
-                yield from ((target, node, target == name) for node in absent)
+                yield from (_Expected(target, node, is_permanent=is_peer) for node in absent)
             elif target in _API_ENTRY_POINTS and API_SERVER in calls:
                 # An API client needs one connection, either direct or through the load balancer.
                 if target == API_SERVER and reached_components.isdisjoint(_API_ENTRY_POINTS):
-                    is_node_local = components[name].runs_as in {
-                        RunsAs.STATIC_POD,
-                        RunsAs.SYSTEMD_UNIT,
-                    }
-                    node = local_node if is_node_local else ""
-                    yield target, node, name not in _OCCASIONAL_CLIENTS
+                    node = local_node if components[name].runs_as in _NODE_LOCAL else ""
+                    yield _Expected(target, node, is_permanent=name not in _OCCASIONAL_CLIENTS)
             elif target not in reached_components:
                 # For any other target, a connection to one instance is enough.
-                permanent = (name, target) in _PERMANENT_CONNECTIONS
-                yield target, local_node if permanent else "", permanent
+                is_permanent = (name, target) in _PERMANENT_CONNECTIONS
+                yield _Expected(target, local_node if is_permanent else "", is_permanent)
+
+    def _target_nodes(self, source: Instance, target: str) -> list[str]:
+        nodes = [instance.node for instance in self._instances.of_component(target)]
+        if source.component == target == ETCD:
+            # A second cluster, such as for Events, has its own peers.
+            is_main = source.node in self._main_etcd
+            return [node for node in nodes if (node in self._main_etcd) == is_main]
+        return nodes
 
     def _port(self, source: str, target: str) -> Port | str:
         """Return the port, or the path of the Unix socket, on which `source` calls `target`."""
@@ -380,6 +408,12 @@ class _Connections:
             return component.health.removeprefix("unix://")
         peer = (port for port in component.ports if source == target and port.number == PEER_PORT)
         return next(peer, component.ports[0])
+
+
+def _tls_label(port: Port) -> str:
+    if port.client_certificate:
+        return "mTLS"
+    return "TLS" if port.tls else ""
 
 
 def _key(link: Connection) -> tuple[str, ...]:

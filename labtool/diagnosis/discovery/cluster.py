@@ -1,4 +1,8 @@
-"""Connects to a kubeadm cluster through the hosts of an inventory. It only reads."""
+"""Connects to a kubeadm cluster through the hosts of an inventory. It only reads.
+
+`connect` inspects every host over SSH, and starts a relay on one control-plane node, which forwards
+requests to that node's API server. It then matches the hosts with the cluster's Nodes.
+"""
 
 from __future__ import annotations
 
@@ -115,11 +119,17 @@ def connect(
         nodes = _nodes(hosts, objects.get("nodes", {}))
         for name in sorted(errors.keys() - {node.machine for node in nodes}):
             warn(f"cannot determine which Node {name} is: {errors[name]}")
+        # `access` shares this mapping, so it now refuses commands for these nodes too.
         errors |= {n.machine: _NOT_LISTED for n in nodes if n.machine not in connections.ssh}
-        # A node that is silent over SSH still runs if the API server reaches its kubelet.
         silent = [node for node in nodes if _NO_RESPONSE.search(errors.get(node.machine, ""))]
-        lost = parallel.each(lambda n: "" if objects and _responds(api, n) else n.name, silent)
-        yield layout.build(str(path), nodes, objects), replace(access, lost=frozenset(lost))
+        lost = _lost_nodes(api, silent, api_works=bool(objects))
+        yield layout.build(str(path), nodes, objects), replace(access, lost=lost)
+
+
+def _lost_nodes(api: httpx2.Client, silent: list[Node], *, api_works: bool) -> frozenset[str]:
+    """Name the nodes that are silent over SSH, unless the API server reaches their kubelet."""
+    responses = parallel.each(lambda node: api_works and _responds(api, node), silent)
+    return frozenset(n.name for n, responds in zip(silent, responses, strict=True) if not responds)
 
 
 def _require_kubeadm(path: Path, hosts: list[ClusterHost]) -> None:
@@ -206,7 +216,11 @@ def _nodes(hosts: list[ClusterHost], registered: Mapping[str, Json]) -> dict[Nod
 def _add_unlisted_nodes(
     by_name: dict[str, tuple[Node, ClusterHost]], registered: Mapping[str, Json]
 ) -> None:
-    """Add the remaining Nodes. Unreachable hosts are matched with them by elimination."""
+    """Add the remaining Nodes. Unreachable hosts are matched with them by elimination.
+
+    For example, if the worker `vm3` cannot report its Node's name and only the worker Node `w3`
+    has no host, the entry `vm3` is replaced by `w3` on that host.
+    """
     unreachable = {name: host for name, (_, host) in by_name.items() if not host.facts}
     unmatched = {name: host for name, host in unreachable.items() if name not in registered}
     unlisted = [name for name in registered if name not in by_name]

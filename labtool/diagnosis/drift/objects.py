@@ -116,11 +116,13 @@ class Cluster:
 
     def revert(self, backups: str) -> dict[str, str]:
         """Undo all edits; return the backup path of each reverted object."""
-        managed, saved = self.compare(), {}
+        managed = self.compare()
+        saved = {}
         edited = {name: obj for name, obj in managed.items() if obj.edited}
         for name, obj in edited.items():
             saved[name] = self._back_up(name, obj.live, backups)
             self._replace(name, _reverted(obj), obj.applied)
+        # A running pod may never reread a ConfigMap that was reverted.
         for obj in managed.values():
             if any(_mounts(obj.live, other.live) for other in edited.values()):
                 result = self.kubectl("rollout", "restart", "-f-", objects=[obj.applied])
@@ -137,7 +139,9 @@ class Cluster:
         Returns:
             The backup path of each object with a conflict, and whether any manifest is pending.
         """
-        managed, saved, unedited = self.compare(), {}, []
+        managed = self.compare()
+        saved = {}
+        unedited = []
         for name, new in _parse(self._manifests()).items():
             current = managed.get(name)
             if current and current.live and new == current.applied:
@@ -167,6 +171,7 @@ class Cluster:
         return _require(self._run(["sh", "-c", _READ_MANIFESTS], b""), f"read {MANIFESTS}")
 
     def _replace(self, name: str, target: Object, manifest: Object) -> None:
+        """Write `target`, and mark `manifest` as applied. Recreate it if a field is immutable."""
         target = _portable(target)
         annotations = target["metadata"].get("annotations", {})
         applied = json.dumps(manifest, default=str)
@@ -217,6 +222,7 @@ def _managed(applied: Object, live: Object, defaulted: Object | None) -> Managed
 
 def _compared(obj: Object, applied: Object) -> Object:
     """Return the fields to compare, without status, generated fields and unmanaged metadata."""
+    # A controller writes the rules of an aggregated ClusterRole.
     ignored = {"status", "rules"} if "aggregationRule" in applied else {"status"}
     managed_metadata = {
         k: v for k, v in applied["metadata"].items() if k in {"labels", "annotations"} and v

@@ -77,16 +77,16 @@ def scan(topology: Topology, provider: Provider, *, wait_for_quorum: bool = True
             result.unchecked.append(f"node {node.name} is not running or has not been deployed")
     if not topology.configures_cluster:
         return result
-    members = Observation({})
+    etcd = Observation({})
     if with_data := _with_etcd_data(topology, result.reports):
-        members = collect.Observer(topology, provider).etcd_members(with_data)
-    roles = {member["role"] for member in summary.members(topology, members).values()}
+        etcd = collect.Observer(topology, provider).etcd_members(with_data)
+    roles = {member["role"] for member in summary.members(topology, etcd).values()}
     if summary.NO_LEADER in roles and "leader" not in roles and not wait_for_quorum:
         result.unchecked.append(
             "etcd has no quorum, so members, Nodes and objects were not compared"
         )
         return result
-    for compare in (functools.partial(_etcd_members, members), api_differences):
+    for compare in (functools.partial(_etcd_members, etcd), api_differences):
         try:
             result.differences += compare(topology, provider, result.reports)
         except LabtoolError as error:
@@ -186,7 +186,7 @@ def _file(topology: Topology, node: Node, row: dict[str, Any]) -> Difference:
 
 def _unified_diff(old: str, new: str) -> str:
     lines = difflib.unified_diff(old.splitlines(), new.splitlines(), lineterm="", n=1)
-    return "\n".join(list(lines)[2:])
+    return "\n".join(list(lines)[2:])  # without the `---` and `+++` headers
 
 
 def _with_etcd_data(topology: Topology, reports: dict[Node, Report]) -> tuple[Node, ...]:
@@ -194,17 +194,19 @@ def _with_etcd_data(topology: Topology, reports: dict[Node, Report]) -> tuple[No
 
 
 def _etcd_members(
-    members: Observation, topology: Topology, provider: Provider, reports: dict[Node, Report]
+    etcd: Observation, topology: Topology, provider: Provider, reports: dict[Node, Report]
 ) -> Iterator[Difference]:
     with_data = _with_etcd_data(topology, reports)
     if not with_data:
         return
-    separate = etcd_clusters.find(topology, members).separate
+    separate = etcd_clusters.find(topology, etcd).separate
     for name, status in separate.items():
         detail = f"it runs a separate cluster with the ID {status.cluster}"
         yield Difference(name, "etcd", "member", "missing", detail)
     joined = tuple(node for node in with_data if node.name not in separate)
-    listed = {m.peer: m for m in Etcd(provider, replace(topology, nodes=joined)).members()}
+    members = Etcd(provider, replace(topology, nodes=joined)).members()
+    # Each node takes its member out of this mapping, so the rest were added by the user.
+    listed = {member.peer: member for member in members}
     if len(listed) == len(topology.etcd_members) == 1:
         # By default, `etcdutl snapshot restore` sets it to http://localhost:2380.
         (node,), (peer,) = topology.etcd_members, listed
@@ -261,6 +263,7 @@ def _node_changes(topology: Topology, node: Node, item: objects.Object) -> Itera
     taints = {taint["key"] for taint in item["spec"].get("taints", [])}
     if item["spec"].get("unschedulable"):
         yield "cordoned"
+    # Kubernetes itself sets taints such as node.kubernetes.io/not-ready.
     yield from (f"taint {t} added" for t in sorted(taints - expected) if not t.startswith("node."))
     yield from (f"taint {taint} removed" for taint in sorted(expected - taints))
     labels = item["metadata"].get("labels", {})

@@ -2,6 +2,10 @@
 
 A clue fits better if it concerns the part itself rather than a related one, if it cannot work
 rather than being merely a change, and above all if an error of the part quotes it.
+
+A "finding" is a broken part with its symptoms. `Attribution.explain` ranks the clues for each
+finding, and then visits the findings from the best supported down. Each is either merged into an
+earlier one, its "owner", or kept as a cause of its own.
 """
 
 from __future__ import annotations
@@ -195,6 +199,8 @@ class Attribution:
             return self._quotes(errors, clue) and not owner.finding.down
         return True
 
+    # --- explaining one finding ------------------------------------------------------------------
+
     def _explain(self, finding: BrokenPart, clues: Sequence[Clue]) -> Explanation:
         explanation = Explanation(finding, parts=[finding.part])
         if explanation.is_node_down or finding.part.component == HOST:
@@ -301,6 +307,8 @@ class Attribution:
             for line in upstream_errors.recent(instance, facts.time):
                 is_reason = is_observed and upstream_errors.is_permanent(line)
                 yield Quote(f"{part.component} on {part.node} logs", line, part, is_reason)
+
+    # --- merging findings ------------------------------------------------------------------------
 
     def _absorbs(self, owner: Explanation, other: Explanation) -> bool:
         """Return whether a better supported explanation also explains another finding."""
@@ -530,6 +538,7 @@ def _merge(owner: Explanation, other: Explanation) -> None:
 
 
 def _severity(explanation: Explanation) -> tuple[bool, ...]:
+    """Return the sort key for the report. Each condition that is true moves a cause down."""
     finding, fit = explanation.finding, explanation.fit
     return (
         not explanation.is_node_down,

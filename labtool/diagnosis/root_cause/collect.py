@@ -75,6 +75,7 @@ class Observer:
         self.states = node_states(topology, provider)
         self._running = [n for n in topology.nodes if self.states.states[n.name] == RUNNING]
         busy = min(math.ceil(self.states.load / _BUSY_LOAD), _MAX_BUSY_FACTOR)
+        # A lab's nodes may share CPUs, so each responds more slowly while all are probed.
         neighbors = len(self._running) if topology.is_lab else 1
         crowding = max(busy, math.ceil(neighbors / _NODES_AT_ONCE), 1)
         self._timeout = _REQUEST_SECONDS * vm_sizes.probe_patience(topology) * crowding
@@ -206,10 +207,15 @@ class Observer:
         facts: Json = json_of(result, failure, "", traceback=False)
         overrides = self._topology.spec.get("overrides", "")
         for row in facts.get("drift", {}).get("files", ()):
-            public = row.get("current") and render.is_public(row["role"], row["path"], overrides)
-            for key in ("content", "current"):
-                row[key] = base64.b64decode(row[key]).decode(errors="replace") if public else ""
+            _decode_if_public(row, overrides)
         return NodeFacts.from_dict(facts)
+
+
+def _decode_if_public(row: Json, overrides: str) -> None:
+    """Decode a file's deployed and current content in place, or erase both if they are secret."""
+    is_public = row.get("current") and render.is_public(row["role"], row["path"], overrides)
+    for key in ("content", "current"):
+        row[key] = base64.b64decode(row[key]).decode(errors="replace") if is_public else ""
 
 
 def _succeeds(future: Future[Any], seconds: float) -> bool:

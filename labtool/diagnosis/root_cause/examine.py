@@ -22,9 +22,10 @@ def examine(topology: Topology, provider: NodeAccess) -> tuple[Observation, Diag
     """Observe and diagnose a lab. Until a blank lab has a cluster, only nodes can fail."""
     observer = collect.Observer(topology, provider)
     states = observer.states
-    if not topology.creates_cluster and not (
-        RUNNING in states.states.values() and blank.connect(topology, provider)
-    ):
+    any_running = RUNNING in states.states.values()
+    has_cluster = topology.creates_cluster or (any_running and blank.connect(topology, provider))
+    if not has_cluster:
+        # A running node without facts would count as not responding, so leave those out.
         stopped = {name: node.state for name, node in stopped_nodes(states).items()}
         return states, diagnose(topology, replace(states, states=stopped))
     observation = investigate(topology, observer)

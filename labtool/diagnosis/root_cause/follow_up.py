@@ -63,7 +63,8 @@ def plan(topology: Topology, survey: Observation, known: Collection[str] = ()) -
     for clue in defects:
         parts += [Part(NODE, clue.node), *clue.parts[:1]]
     suspects = {*known, *_nodes_with_logs(topology, survey, parts)}
-    suspects |= {clue.node for clue in all_clues if clue.precedes(None) and not clue.file}
+    recent_changes = [clue for clue in all_clues if clue.precedes(failure_age=None)]
+    suspects |= {clue.node for clue in recent_changes if not clue.file}
     senders = {symptom.sender for symptom in unexplained}
     if not halted:
         for name, facts in survey.nodes.items():
@@ -195,7 +196,7 @@ def _api(old: ApiFacts, new: ApiFacts) -> ApiFacts:
     values |= {name: getattr(old, name) for name in complete}
     values["unread"] = {name: why for name, why in new.unread.items() if name not in complete}
     if old.admission == "" and _timed_out(new.admission):
-        del values["admission"]
+        values["admission"] = old.admission  # the first dry run succeeded
     return replace(old, **{name: value for name, value in values.items() if value is not None})
 
 

@@ -172,7 +172,10 @@ def _assign_symptoms(
         # If the symptom names no node, its pods may have been on any broken node.
         if owner is None and symptom.uses_objects and not any(p.node for p in symptom.suspects):
             owner = next((f for f in findings if f.part.component in parts.NEEDED_BY_PODS), None)
-        (owner.indirect if owner else unexplained).append(symptom)
+        if owner:
+            owner.indirect.append(symptom)
+        else:
+            unexplained.append(symptom)
     return unexplained
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Container, Iterator, Sequence
+from typing import NamedTuple
 from urllib.parse import urlsplit
 
 from labtool.diagnosis.drift.reports import installed_files
@@ -24,8 +25,26 @@ from labtool.model.plan.runtimes import CRI_DOCKERD
 from labtool.model.plan.topology import Topology
 from labtool.model.spec.networks import IPV4, host_port
 
+# Firewall chains and tables with these prefixes belong to the cluster, so they are not reported.
 _OWN_CHAINS = ("KUBE-", "DOCKER", "LABTOOL", "labtool", "cali", "CNI-", "WEAVE", "ANTREA")
 _OWN_TABLES = ("kube-", "labtool", "docker-")
+
+
+class _Connection(NamedTuple):
+    """The target of a TCP test. `node` is empty for the control-plane endpoint."""
+
+    component: str
+    node: str
+    host: str
+    port: int
+
+
+class _Servers(NamedTuple):
+    """A component on several nodes. `default_port` selects a port; 0 means its first."""
+
+    component: str
+    nodes: Sequence[Node]
+    default_port: int = 0
 
 
 def for_node(topology: Topology, node: Node, timeout: float, peers: Container[str]) -> Json:
@@ -62,9 +81,9 @@ def for_node(topology: Topology, node: Node, timeout: float, peers: Container[st
         "own_chains": [*_OWN_CHAINS, *leftovers.get("chains", ())],
         "own_tables": [*_OWN_TABLES, *leftovers.get("tables", ())],
         "connect": [
-            {"component": component, "node": peer, "host": host, "port": port}
-            for component, peer, host, port in _connections(topology, node)
-            if peer in peers or not peer
+            target._asdict()
+            for target in _connections(topology, node)
+            if target.node in peers or not target.node
         ],
         "tunnel": tunnel,
         "resolve": queries,
@@ -81,27 +100,34 @@ def _component(topology: Topology, node: Node, component: Component) -> Json:
     }
 
 
-def _connections(topology: Topology, node: Node) -> Iterator[tuple[str, str, str, int]]:
-    """Yield the component, node, address and port of each connection that a node needs."""
-    targets: list[tuple[str, Sequence[Node], int]] = []
+def _connections(topology: Topology, node: Node) -> Iterator[_Connection]:
+    """Yield each connection that a node needs."""
+    for servers in _needed_servers(topology, node):
+        for peer in servers.nodes:
+            if peer != node or servers.component == API:
+                host, port = address_of(topology, peer, servers.component, servers.default_port)
+                yield _Connection(servers.component, peer.name, host, port)
+    if node.role in CLUSTER and not topology.is_lab:
+        endpoint = urlsplit(topology.published_api)
+        yield _Connection(
+            ENDPOINT, node="", host=endpoint.hostname or "", port=endpoint.port or 443
+        )
+    if node in topology.expected_nodes and PROXY in (c.name for c in topology.components(node)):
+        yield _Connection(PROXY, node.name, host=topology.api_service_address, port=443)
+
+
+def _needed_servers(topology: Topology, node: Node) -> Iterator[_Servers]:
     if node in topology.etcd_members:
-        targets.append((ETCD, topology.etcd_members, PEER_PORT))
+        yield _Servers(ETCD, topology.etcd_members, PEER_PORT)
     if node.role is Role.MASTER:
-        targets += [(ETCD, topology.etcd_nodes, CLIENT_PORT), (KUBELET, topology.cluster_nodes, 0)]
+        yield _Servers(ETCD, topology.etcd_nodes, CLIENT_PORT)
+        yield _Servers(KUBELET, topology.cluster_nodes)
     # A user's firewall may let workers reach only the endpoint.
     clients = CLUSTER if topology.is_lab else {Role.MASTER, Role.LOAD_BALANCER}
     if node in topology.api_proxies or (node.role in clients and not topology.api_proxies):
-        targets.append((API, topology.masters, 0))
+        yield _Servers(API, topology.masters)
     if node.role in CLUSTER and topology.is_lab:
-        targets.append((BALANCER, topology.balancers, 0))
-    for name, peers, port in targets:
-        for peer in (peer for peer in peers if peer != node or name == API):
-            yield name, peer.name, *address_of(topology, peer, name, port)
-    if node.role in CLUSTER and not topology.is_lab:
-        endpoint = urlsplit(topology.published_api)
-        yield ENDPOINT, "", endpoint.hostname or "", endpoint.port or 443
-    if node in topology.expected_nodes and PROXY in (c.name for c in topology.components(node)):
-        yield PROXY, node.name, topology.api_service_address, 443
+        yield _Servers(BALANCER, topology.balancers)
 
 
 def _own_hosts(topology: Topology) -> list[str]:

@@ -6,6 +6,7 @@ import re
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from http import HTTPStatus
+from typing import NamedTuple
 
 from labtool.diagnosis import commands
 from labtool.diagnosis.root_cause import summary, upstream_errors
@@ -131,51 +132,61 @@ def _symptom(
     )
 
 
+# --- symptoms that the nodes report ------------------------------------------------------------
+
+
+class _Failure(NamedTuple):
+    """What is wrong with a component. `state` follows its name, such as "is not running"."""
+
+    state: str
+    kind: Kind
+    error: str = ""
+
+
 def _components(topology: Topology, node: Node, facts: NodeFacts) -> Iterator[Symptom]:
     for component in topology.components(node):
         instance = facts.components.get(component.name)
-        if instance and component.runs_as in {RunsAs.STATIC_POD, RunsAs.SYSTEMD_UNIT}:
-            state, kind, error = _state(component, instance, facts)
-            if state:
-                part = Part(component.name, node.name)
-                what = f"{component.name} on {node.name} {state}"
-                symptom = _symptom(what, kind, part, down=True, error=error)
-                yield replace(symptom, starting=state == _STARTING)
+        if not instance or component.runs_as not in {RunsAs.STATIC_POD, RunsAs.SYSTEMD_UNIT}:
+            continue
+        if failure := _failure(component, instance, facts):
+            part = Part(component.name, node.name)
+            what = f"{component.name} on {node.name} {failure.state}"
+            symptom = _symptom(what, failure.kind, part, down=True, error=failure.error)
+            yield replace(symptom, starting=failure.state == _STARTING)
     for master, state in summary.parse_backends(facts.haproxy or "").items():
         if not state.startswith("UP"):
             what = f"haproxy on {node.name} marked backend {master} as {state}"
             yield _symptom(what, Kind.REFUSED, Part(API, master), Part(BALANCER, node.name))
 
 
-def _state(component: Component, instance: Instance, facts: NodeFacts) -> tuple[str, Kind, str]:
-    """Return what is wrong with a unit or static pod ("" if nothing), the kind and the evidence."""
+def _failure(component: Component, instance: Instance, facts: NodeFacts) -> _Failure | None:
+    """Return what is wrong with a unit or static pod, if anything."""
     health, unit = instance.health, instance.unit
     is_serving = health["status"] in summary.SERVING if health else bool(instance.process)
     if is_serving:
         if instance.containers is None and _is_cri_failure(component, facts):
-            return "is running, but its CRI service does not respond", Kind.REFUSED, ""
-        return "", Kind.ABSENT, ""
+            return _Failure("is running, but its CRI service does not respond", Kind.REFUSED)
+        return None
     if exit_status := exited(instance, facts.time):
-        return exit_status, Kind.NOT_STARTED, ""
+        return _Failure(exit_status, Kind.NOT_STARTED)
     if not instance.process:
-        return f"is {unit['ActiveState']}" if unit else "is not running", Kind.ABSENT, ""
-    return _unhealthy_state(component, instance, facts)
+        return _Failure(f"is {unit['ActiveState']}" if unit else "is not running", Kind.ABSENT)
+    return _health_failure(component, instance, facts)
 
 
-def _unhealthy_state(
-    component: Component, instance: Instance, facts: NodeFacts
-) -> tuple[str, Kind, str]:
-    """Like `_state`, for a component whose process runs but whose health endpoint fails."""
+def _health_failure(component: Component, instance: Instance, facts: NodeFacts) -> _Failure:
+    """Describe a component whose process runs but whose health endpoint fails."""
     health = instance.health or {}
     process = instance.process or {}
     if component.name == ETCD and summary.member(facts)["role"] == summary.NO_LEADER:
-        return "is running without quorum", Kind.TIMEOUT, ""
+        return _Failure("is running without quorum", Kind.TIMEOUT)
     has_restarted = any(container["restarts"] for container in instance.containers or ())
     if facts.time - process["started"] < _START_SECONDS and not has_restarted:
-        return _STARTING, Kind.TIMEOUT, ""
+        return _Failure(_STARTING, Kind.TIMEOUT)
     error = _health_error(health)
     kind = error_kind(health["text"], Kind.TIMEOUT)
-    return "is running but not ready" if health["status"] else "is not responding", kind, error
+    state = "is running but not ready" if health["status"] else "is not responding"
+    return _Failure(state, kind, error)
 
 
 def _health_error(health: Json) -> str:
@@ -255,7 +266,7 @@ def _queries(topology: Topology, node: Node, observation: Observation) -> Iterat
     api = observation.api or ApiFacts()
     expected = {""}
     if any(only_pods for *_, only_pods in api.policies or ()):
-        expected.add("timed out")
+        expected.add("timed out")  # a NetworkPolicy keeps the nodes from CoreDNS
     # The Service keeps sending queries to a pod whose node is down, until that Node is NotReady.
     unreachable = [
         Part(NODE, pod["node"])
@@ -291,6 +302,9 @@ def _tunnels(topology: Topology, node: Node, observation: Observation) -> Iterat
 
 def _api_servers(topology: Topology) -> list[Part]:
     return [Part(API, node.name) for node in topology.masters]
+
+
+# --- symptoms that the API reports -------------------------------------------------------------
 
 
 def _api(topology: Topology, api: ApiFacts) -> Iterator[Symptom]:

@@ -118,6 +118,9 @@ CANNOT_JOIN = re.compile(r"error validating peerURLs|cannot fetch cluster info|f
 REMOVED_MEMBER = "the member has been permanently removed from the cluster"
 
 
+# --- classifying one error ---------------------------------------------------------------------
+
+
 def is_damaged_data(log: str) -> bool:
     """Return whether etcd's errors show that its data is damaged or missing."""
     # A panic repeats the message of the line before it, but not the reason.
@@ -201,6 +204,9 @@ def failed_checks(health: str) -> str:
     return "; ".join(re.findall(r"(?m)^\[-\](.*)$", health)) or health.strip()[:_MAX_LENGTH]
 
 
+# --- finding errors in a log, whose entries are (time, line) -----------------------------------
+
+
 def crash(instance: Instance, now: float) -> list[str]:
     """Return the error with which a component exited, then a failed request that led to it."""
     lines, process = _errors(instance), instance.process
@@ -208,11 +214,7 @@ def crash(instance: Instance, now: float) -> list[str]:
     longest_run = _STANDBY_SECONDS if is_healthy else _RUN_SECONDS
     if not lines or (process and now - process["started"] > longest_run):
         return []
-    fatal = _fatal(lines)
-    # A unit need not mark the error with which it exits.
-    for ended, _ in unit_exits(instance)[-1:]:
-        if not any(abs(ended - logged) < _EXIT_SECONDS for logged, _ in fatal):
-            fatal += [entry for entry in lines if 0 <= ended - entry[0] < _EXIT_SECONDS][-1:]
+    fatal = _fatal_or_last_before_exit(instance, lines)
     # A container that was killed once and runs again, as after a restart by hand, has not crashed.
     codes = [c["exit_code"] for c in instance.containers or () if c["exit_code"]]
     if not fatal and not any(code < _SIGNALLED or not process for code in codes):
@@ -226,6 +228,21 @@ def crash(instance: Instance, now: float) -> list[str]:
         error = next((line for line in reversed(run) if _BEFORE_FALLBACK.search(line)), error)
     requests = _by_kind(run)[:1] if classify(error) in NO_RESPONSE_KINDS else []
     return [readable(line) for line in (error, *requests)]
+
+
+def _fatal_or_last_before_exit(
+    instance: Instance, lines: list[tuple[float, str]]
+) -> list[tuple[float, str]]:
+    """Return the fatal errors. If a unit last exited without one, add its final error."""
+    fatal = _fatal(lines)
+    exits = unit_exits(instance)
+    if not exits:
+        return fatal
+    ended, _ = exits[-1]
+    if any(abs(ended - logged) < _EXIT_SECONDS for logged, _ in fatal):
+        return fatal
+    before_exit = [(logged, line) for logged, line in lines if 0 <= ended - logged < _EXIT_SECONDS]
+    return fatal + before_exit[-1:]
 
 
 def killed_by(instance: Instance) -> str:
@@ -296,7 +313,7 @@ def rejected_watch(instance: Instance, now: float, api_uptime: float) -> str:
     started = instance.process["started"] if instance.process else now
     for logged, line in reversed(_errors(instance)):
         # An API server forbids requests until it has loaded the RBAC objects.
-        api_ready = now - api_uptime + _RECENT_SECONDS * is_forbidden(line)
+        api_ready = now - api_uptime + (_RECENT_SECONDS if is_forbidden(line) else 0)
         is_current = logged > max(started, api_ready, now - _RUN_SECONDS)
         if is_current and _WATCH.search(line) and is_permanent(line):
             return line

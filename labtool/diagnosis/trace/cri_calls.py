@@ -10,10 +10,11 @@ from typing import Any
 from labtool.model.plan.runtimes import CONTAINERD, CRI_O
 
 _METHODS = "RunPodSandbox|PullImage|CreateContainer|StartContainer"
-# Each captures the time and the message.
+# containerd logs one line when a call starts, and one when it "returns" or has "failed".
 _CONTAINERD_LINE = re.compile(rf'time="([^"]+)" level=\w+ msg="(({_METHODS}) .*)')
 _CRI_O_LINE = re.compile(
-    rf'time="([^"]+)" level=\w+ msg="(.*)" (?:\S+ )*id=(\S+) name=/runtime\S+/({_METHODS})\b'
+    r'time="(?P<time>[^"]+)" level=\w+ msg="(?P<message>.*)" (?:\S+ )*'
+    rf"id=(?P<request>\S+) name=/runtime\S+/(?P<method>{_METHODS})\b"
 )
 _RETURNED_ID = re.compile(r"returns \w+ id \W*([0-9a-f]{64})")
 
@@ -60,13 +61,15 @@ def _cri_o_calls(
     """Group the messages by request ID. CRI-O names a container `namespace/pod/container`."""
     requests: dict[str, list[re.Match[str]]] = {}
     for match in filter(None, map(_CRI_O_LINE.search, lines)):
-        requests.setdefault(match[3], []).append(match)
+        requests.setdefault(match["request"], []).append(match)
     name = re.compile(rf"[ =]{re.escape(metadata['namespace'])}/{re.escape(metadata['name'])}/")
     for first, *others in requests.values():
         if not others:
             continue
-        is_pull = first[2].removeprefix("Pulling image: ") in images
+        is_pull = first["message"].removeprefix("Pulling image: ") in images
         names_pod = any(name.search(match.string) for match in (first, *others))
         if is_pull or names_pod:
             last = others[-1]
-            yield Call(first[4], first[1], last[1], last[2])
+            yield Call(
+                first["method"], start=first["time"], end=last["time"], message=last["message"]
+            )

@@ -2,7 +2,7 @@
 
 It polls the API through the pod's whole path: creation by a controller, scheduling, container
 start, and publication in a Service. An `Obstacle` names the first step that has not happened.
-Its reason comes from the links in observe/workloads/, which `labtool explain` prints.
+Its reason comes from the links in diagnosis/workloads/, which `labtool explain` prints.
 """
 
 from __future__ import annotations
@@ -101,20 +101,8 @@ class Follower:
         The containers must then keep running for `watch` seconds. `patience` is the lab's timeout
         multiplier. `report` is called with what the pod is waiting for.
         """
-        progress, failing_since = self._progress, time.monotonic()
-        for _ in poll(timeout * patience, every=0.1):
-            progress.obstacle = (
-                self._creation_obstacle() or self._startup_obstacle() or self._service_obstacle()
-            )
-            link = progress.obstacle.link if progress.obstacle else None
-            if progress.obstacle is None or (link and link.crash):
-                break
-            report(progress.obstacle.reason)
-            grace = _LONGER_GRACE_SECONDS.get(link.id if link else "", _GRACE_SECONDS)
-            if not progress.obstacle.definite:
-                failing_since = time.monotonic()
-            elif time.monotonic() - failing_since > grace * patience:
-                break
+        progress = self._progress
+        self._wait(timeout, patience, report)
         if progress.obstacle and not progress.obstacle.definite:
             reason = f"timed out after {timeout * patience:g} s: {progress.obstacle.reason}"
             progress.obstacle = replace(progress.obstacle, reason=reason)
@@ -123,6 +111,24 @@ class Follower:
             progress.obstacle = self._watch(watch, patience)
         progress.events = self._events()
         return progress
+
+    def _wait(self, timeout: float, patience: int, report: Callable[[str], None]) -> None:
+        """Update the obstacle until it is gone, is a crash, or outlasts its grace period."""
+        failing_since = time.monotonic()
+        for _ in poll(timeout * patience, every=0.1):
+            obstacle = (
+                self._creation_obstacle() or self._startup_obstacle() or self._service_obstacle()
+            )
+            self._progress.obstacle = obstacle
+            link = obstacle.link if obstacle else None
+            if obstacle is None or (link and link.crash):
+                return
+            report(obstacle.reason)
+            grace = _LONGER_GRACE_SECONDS.get(link.id if link else "", _GRACE_SECONDS)
+            if not obstacle.definite:
+                failing_since = time.monotonic()
+            elif time.monotonic() - failing_since > grace * patience:
+                return
 
     def _watch(self, seconds: float, patience: int) -> Obstacle | None:
         """Report a container that crashes within `seconds` of the pod's start."""
@@ -166,14 +172,15 @@ class Follower:
             ]
             if not owned:
                 facts = ObjectFacts({}, self._reader)
-                kind = owner["kind"].lower()
-                current = facts.get(f"{kind}s", self._namespace, owner["metadata"]["name"])
+                owner_kind = owner["kind"].lower()
+                current = facts.get(f"{owner_kind}s", self._namespace, owner["metadata"]["name"])
                 link = controllers.creation(facts, current or owner)
-                return _stopped_by(link, f"{kind}-controller")
+                return _stopped_by(link, f"{owner_kind}-controller")
             chain.append(self._recorder.first_written(owned))
         return None
 
     def _startup_obstacle(self) -> Obstacle | None:
+        """Reread the pod. Once it has started, only a crash or its kubelet can stop it."""
         name = self._progress.pod["metadata"]["name"]
         response = self._api.send("GET", resource_path("v1", "pods", self._namespace, name))
         if response.status_code == HTTPStatus.NOT_FOUND:

@@ -81,6 +81,7 @@ class Recorder:
         running = [node for node in topology.masters if states[node.name] == RUNNING]
         parallel.each(self._connect, [node.name for node in running])
         members = (node.name for node in topology.etcd_members if states[node.name] == RUNNING)
+        # Every member sees all writes, so stop at the first on which a watch starts.
         self._member = next((name for name in members if self.query(name, "watch_etcd")), "")
         self._scheduler = next(
             (n.name for n in running if n.effective_hostname == scheduler_host), ""
@@ -88,6 +89,7 @@ class Recorder:
         self._attempts_before = self._attempts()
 
     def _connect(self, name: str) -> None:
+        """Start a node's agent once. Only a node that responds gets a clock offset."""
         node = next((node for node in self._topology.nodes if node.name == name), None)
         if node is None or name in self._agents:
             return
@@ -146,7 +148,15 @@ class Recorder:
         servers = {node: self.query(node, "etcd_servers") or [] for node in api_nodes}
         members = {n: attribution.etcd_member(topology, n, urls) for n, urls in servers.items()}
         return Evidence(
-            requests, writes, logs, self._scheduler, attempt, offsets, servers, members, api_node
+            requests=requests,
+            writes=writes,
+            logs=logs,
+            scheduler_node=self._scheduler,
+            attempt_seconds=attempt,
+            offsets=offsets,
+            etcd_servers=servers,
+            etcd_members=members,
+            api_node=api_node,
         )
 
     def _audited_requests(self, offsets: dict[str, float]) -> list[Json]:

@@ -89,7 +89,8 @@ def trace(topology: Topology, provider: Provider, request: Request, console: Con
             )
         node = progress.pod.get("spec", {}).get("nodeName", "")
         evidence = recorder.collect(node)
-        if not any(event["auditID"] == submission.audit_id for event in evidence.requests):
+        is_audited = any(event["auditID"] == submission.audit_id for event in evidence.requests)
+        if not is_audited:  # use labtool's own timing and the pod's history instead
             versions = history.pod_versions(api, progress.pod, evidence.writes)
             evidence = replace(evidence, exchange=submission.exchange, pod_versions=versions)
     steps = tuple(Timeline(submission.audit_id, progress, evidence).steps(traced))

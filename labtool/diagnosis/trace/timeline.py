@@ -135,10 +135,12 @@ class Timeline:
             passed = (f"{x.subject}: {x.summary}" for x in progress.connection if not x.stops)
             yield "connection", TraceStep(call="connect", evidence=tuple(passed))
 
+    # --- looking up evidence ---------------------------------------------------------------------
+
     def _ms(self, time: float, node: str = "") -> float:
         """Return milliseconds since the request. Pass `node` for a time on that node's clock."""
         time -= self._evidence.offsets.get(node, 0)
-        self._zero = self._zero or time
+        self._zero = self._zero or time  # if the request has no record, count from the first one
         return milliseconds(time - self._zero)
 
     def _write(self, obj: Json, revision: int = 0) -> Json:
@@ -160,6 +162,8 @@ class Timeline:
                 and target.get("name", metadata["name"]) == metadata["name"]
             ):
                 yield event
+
+    # --- describing the steps; None means that nothing was recorded ------------------------------
 
     def _api_call(self, event: Json, node: str = "", write: Json | None = None) -> TraceStep | None:
         """Describe a request. `node` runs the step's component, by default the request's client."""

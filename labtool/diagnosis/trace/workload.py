@@ -52,6 +52,7 @@ class Workload:
         resource = self._resource(manifest)
         namespace = (metadata.get("namespace") or self._namespace) if resource["namespaced"] else ""
         collection = (manifest["apiVersion"], resource["name"], namespace)
+        # Record it first: after a timeout or a server error, the object may exist.
         self._paths.append(resource_path(*collection, name))
         path, sent = resource_path(*collection), time.time()
         response = self._api.send(
@@ -65,7 +66,7 @@ class Workload:
         if response.is_success:
             return Submission(audit_id, response.json(), exchange)
         if response.is_client_error:
-            self._paths.pop()
+            self._paths.pop()  # it was certainly not created
         if response.status_code == HTTPStatus.CONFLICT:
             raise UsageError(
                 message_of(response),

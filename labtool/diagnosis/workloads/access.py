@@ -1,4 +1,8 @@
-"""The links of a ServiceAccount, and of the API requests that its pods were denied."""
+"""The links of a ServiceAccount, and of the API requests that its pods were denied.
+
+A link is one checked condition. The caller stops at the first `broken` or `waiting` link, so
+yielding one acts like a return.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""The links of a PodDisruptionBudget, and of a node whose drain it can block."""
+"""The links of a PodDisruptionBudget, and of a node whose drain it can block.
+
+A link is one checked condition. The caller stops at the first `broken` or `waiting` link, so
+yielding one acts like a return.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Finds the object that the user named, and follows its chain of links."""
+"""Finds the object that the user named, and follows its chain of links.
+
+A link is one checked condition. The caller stops at the first `broken` or `waiting` link, so
+yielding one acts like a return.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""The links of a PersistentVolumeClaim: its StorageClass, its provisioner and its volume."""
+"""The links of a PersistentVolumeClaim: its StorageClass, its provisioner and its volume.
+
+A link is one checked condition. The caller stops at the first `broken` or `waiting` link, so
+yielding one acts like a return.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""The links of a pod's containers: their images, their start and exit, and their probes."""
+"""The links of a pod's containers: their images, their start and exit, and their probes.
+
+A link is one checked condition. The caller stops at the first `broken` or `waiting` link, so
+yielding one acts like a return.
+"""
 
 from __future__ import annotations
 
@@ -188,6 +192,8 @@ class _Container:
         command = f"logs {name_of(self._pod)} -c {self._name}{' --previous' if previous else ''}"
         return (kubectl(self._pod, command),)
 
+    # --- start and exit --------------------------------------------------------------------------
+
     def state(self) -> Link:
         """Check that the container runs, or has completed if it should."""
         check, title, state = self._check, self._title, self._status["state"]
@@ -264,6 +270,8 @@ class _Container:
             return _EXIT_CODES.get(crash.exit_code, denied)
         limit = self._spec.get("resources", {}).get("limits", {}).get("memory")
         return f"it exceeded its memory limit of {limit}" if limit else "the node ran out of memory"
+
+    # --- probes ----------------------------------------------------------------------------------
 
     def probes(self) -> Links:
         """Check the probes of a running container."""

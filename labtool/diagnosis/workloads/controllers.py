@@ -1,4 +1,8 @@
-"""The links from a Deployment, ReplicaSet, StatefulSet, DaemonSet or Job to its pods."""
+"""The links from a Deployment, ReplicaSet, StatefulSet, DaemonSet or Job to its pods.
+
+A link is one checked condition. The caller stops at the first `broken` or `waiting` link, so
+yielding one acts like a return.
+"""
 
 from __future__ import annotations
 

@@ -1,6 +1,9 @@
 """Follows a failing container or probe to the Service or permission that it depends on.
 
 A host in a log or a command is only compared with the Service objects, and is never contacted.
+
+A link is one checked condition. The caller stops at the first `broken` or `waiting` link, so
+yielding one acts like a return.
 """
 
 from __future__ import annotations
@@ -40,6 +43,7 @@ def with_cause(facts: ObjectFacts, chain: Links) -> Links:
     """Continue a chain that ends at a container or probe, if a dependency of the pod is broken."""
     for link in chain:
         if causes := _broken_dependency(facts, link):
+            # As a warning, the failure lets the chain go on and end at its cause.
             yield replace(link, state=LinkStatus.WARNING)
             yield from causes
         yield link

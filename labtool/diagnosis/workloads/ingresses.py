@@ -1,4 +1,8 @@
-"""The links of an Ingress: its class, its controller, its backends and a request for each path."""
+"""The links of an Ingress: its class, its controller, its backends and a request for each path.
+
+A link is one checked condition. The caller stops at the first `broken` or `waiting` link, so
+yielding one acts like a return.
+"""
 
 from __future__ import annotations
 

@@ -93,7 +93,8 @@ def _failure(
     for flow in flows:
         isolating = policies.isolating(facts, flow.server, "Ingress")
         peers = [rule.get("from") for rule in policies.rules(isolating, "Ingress", flow)]
-        if isolating and all(peers) and facts.lab["enforces_policies"]:
+        restricts_clients = isolating and all(peers)  # a rule without peers admits everyone
+        if restricts_clients and facts.lab["enforces_policies"]:
             # An ipBlock may admit the real clients, although it does not admit this one.
             by_address = any("ipBlock" in peer for rule in peers for peer in rule or ())
             return check.link(

@@ -1,4 +1,8 @@
-"""The links that any kind has: references, deletion, conditions and events."""
+"""The links that any kind has: references, deletion, conditions and events.
+
+A link is one checked condition. The caller stops at the first `broken` or `waiting` link, so
+yielding one acts like a return.
+"""
 
 from __future__ import annotations
 

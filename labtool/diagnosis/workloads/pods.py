@@ -1,4 +1,8 @@
-"""The links of a pod, from scheduling to readiness. `labtool trace` uses them too."""
+"""The links of a pod, from scheduling to readiness. `labtool trace` uses them too.
+
+A link is one checked condition. The caller stops at the first `broken` or `waiting` link, so
+yielding one acts like a return.
+"""
 
 from __future__ import annotations
 

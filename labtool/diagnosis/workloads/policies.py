@@ -103,6 +103,8 @@ def port_number(containers: list[Json], port: int | str, protocol: str) -> int |
 
 
 def covers(rule: Json, flow: Flow) -> bool:
+    """Return whether a rule applies to the port of a flow."""
+
     def has_port(item: Json) -> bool:
         containers = flow.server["spec"]["containers"]
         port = port_number(containers, item.get("port", flow.port), flow.protocol)
@@ -113,6 +115,7 @@ def covers(rule: Json, flow: Flow) -> bool:
 
 
 def matches(facts: ObjectFacts, peer: Json, namespace: str, pod: Json) -> bool:
+    """Return whether a peer, an item of `from` or `to` in a policy in `namespace`, has this pod."""
     if block := peer.get("ipBlock"):
         address = ipaddress.ip_address(pod["status"]["podIP"])
         inside, *excluded = (

@@ -1,4 +1,8 @@
-"""The links of a NetworkPolicy: the pods, peers and ports that it names."""
+"""The links of a NetworkPolicy: the pods, peers and ports that it names.
+
+A link is one checked condition. The caller stops at the first `broken` or `waiting` link, so
+yielding one acts like a return.
+"""
 
 from __future__ import annotations
 

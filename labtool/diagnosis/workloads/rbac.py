@@ -1,4 +1,8 @@
-"""The links of roles and bindings: mistakes that the API server accepts without a warning."""
+"""The links of roles and bindings: mistakes that the API server accepts without a warning.
+
+A link is one checked condition. The caller stops at the first `broken` or `waiting` link, so
+yielding one acts like a return.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Checks the ConfigMaps, Secrets and claims that a pod refers to, and that its volumes mount."""
+"""Checks the ConfigMaps, Secrets and claims that a pod refers to, and that its volumes mount.
+
+A link is one checked condition. The caller stops at the first `broken` or `waiting` link, so
+yielding one acts like a return.
+"""
 
 from __future__ import annotations
 

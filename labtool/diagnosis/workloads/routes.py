@@ -1,4 +1,8 @@
-"""The links of an HTTPRoute and its Gateways. No request is sent through a Gateway."""
+"""The links of an HTTPRoute and its Gateways. No request is sent through a Gateway.
+
+A link is one checked condition. The caller stops at the first `broken` or `waiting` link, so
+yielding one acts like a return.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Explains why a pod has no node."""
+"""Explains why a pod has no node.
+
+A link is one checked condition. The caller stops at the first `broken` or `waiting` link, so
+yielding one acts like a return.
+"""
 
 from __future__ import annotations
 
@@ -60,19 +64,19 @@ def _unschedulable(facts: ObjectFacts, pod: Json, message: str) -> Link:
     eligible = [n for n, reasons in zip(nodes, obstacles, strict=True) if not reasons]
     # If a node would fit but for its own problem, the cluster is at fault.
     failed = [name_of(node) for node in eligible if _problems(node)]
-    if failed and len(failed) == len(eligible):
-        cause, cluster = f"the nodes that it could run on are unhealthy: {listed(failed)}", True
+    all_unhealthy = bool(failed) and len(failed) == len(eligible)
+    if all_unhealthy:
+        cause = f"the nodes that it could run on are unhealthy: {listed(failed)}"
     elif nodes and not eligible:
         fewest = min(obstacles, key=len)
-        cause, cluster = "; ".join(fewest), False
+        cause = "; ".join(fewest)
     else:
-        causes = [cause for text, cause in _CAUSES.items() if text in message]
-        cause, cluster = causes[0] if causes else "", not nodes
+        cause = next((cause for text, cause in _CAUSES.items() if text in message), "")
     return LinkBuilder("scheduling", pod).broken(
         f"no node can run the pod: {cause}" if cause else "no node can run the pod",
         f"condition PodScheduled: {message}",
         *node_reasons(facts, pod["spec"]),
-        cluster=cluster,
+        cluster=all_unhealthy or not nodes,
         identified=bool(cause),
     )
 

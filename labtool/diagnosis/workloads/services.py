@@ -1,4 +1,8 @@
-"""The links of a Service: selector, endpoints, ports, NetworkPolicies, cluster IP and DNS."""
+"""The links of a Service: selector, endpoints, ports, NetworkPolicies, cluster IP and DNS.
+
+A link is one checked condition. The caller stops at the first `broken` or `waiting` link, so
+yielding one acts like a return.
+"""
 
 from __future__ import annotations
 

@@ -72,11 +72,11 @@ def _find(topology: Topology, observation: Observation) -> list[Clue]:
     clues += [*network.small_mtus(views), *pod_network.missing_pod_routes(views)]
     if not topology.configures_cluster:
         clues += baselines.clues(views)
-    # That a file was replaced adds nothing to a clue that says what is wrong with it.
     defects = [clue for clue in clues if clue.weight > Weight.CHANGE]
-    clues = [
-        clue
-        for clue in clues
-        if not (clue.file and any(d.node == clue.node and clue.file in d.what for d in defects))
-    ]
+    clues = [clue for clue in clues if not _is_redundant(clue, defects)]
     return [*clues, *cluster.clues(topology, observation), *datastore.clues(topology, observation)]
+
+
+def _is_redundant(clue: Clue, defects: list[Clue]) -> bool:
+    """Return whether a clue says only that a file changed, and a defect says what is wrong."""
+    return bool(clue.file) and any(d.node == clue.node and clue.file in d.what for d in defects)

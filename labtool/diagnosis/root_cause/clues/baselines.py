@@ -1,4 +1,9 @@
-"""Clues from comparing a node's files with kubeadm's configuration and with the other nodes."""
+"""Clues from comparing a node's files with kubeadm's configuration and with the other nodes.
+
+This is for clusters without a record of what was deployed. For each file, the "peer" is the node
+whose copy differs least from kubeadm's, or else is the oldest. The other nodes are compared with
+it.
+"""
 
 from __future__ import annotations
 
@@ -54,6 +59,7 @@ def _file(view: NodeView, path: str, known: list[Edit], peer: NodeView) -> Itera
     try:
         current = parse(path, view.facts.text(path))
     except InvalidFileError as error:
+        # static_pods.py reports an invalid manifest.
         if not path.startswith(static_pods.DEFAULT_DIRECTORY):
             command = f"cat -n {path}"
             yield view.clue(Weight.DEFECT, f"{where} {error}", affects, command, terms=(path,))
@@ -98,6 +104,7 @@ def _as_if_on(view: NodeView, peer: NodeView, path: str) -> str:
     """Return a peer's file with the name and address of another node."""
     own = {peer.name: view.name, peer.node.address: view.node.address}
     pattern = re.compile(rf"(?<![\w.-])({'|'.join(map(re.escape, own))})(?![\w.-])")
+    # A line that both have, such as a list of all members, names the peer on purpose.
     shared = set(view.facts.text(path).splitlines())
     lines = peer.facts.text(path).splitlines()
     return "\n".join(x if x in shared else pattern.sub(lambda m: own[m[0]], x) for x in lines)

@@ -52,9 +52,10 @@ def _added_files(view: NodeView, added: list[str]) -> Iterator[Clue]:
 
 
 def affected(view: NodeView, path: str, role: str) -> list[str | Part]:
-    """Return the components that a file configures."""
+    """Return the components that a file configures. `role` is the Ansible role that wrote it."""
     if posixpath.dirname(path) == DEFAULT_DIRECTORY:
         return [name for name, component in view.components.items() if component.where == path]
+    # A unit's files have its name in their path, such as kubelet.service.d/10-kubeadm.conf.
     directories = {part.partition(".")[0] for part in path.split("/")}
     named = [
         n
@@ -80,25 +81,32 @@ def _deployed_file(view: NodeView, row: Json) -> Iterator[Clue]:
     if row["change"] == "missing":
         weight = Weight.DEFECT if _is_required(view, path) else Weight.CHANGE
         credentials = {*kubeconfigs(view.topology, view.node), _BOOTSTRAP_KUBECONFIG}
+        # static_pods.py and kubeconfigs.py report their own files.
         if not is_manifest and path not in credentials:
             yield view.clue(weight, f"{where} is missing", affects, f"ls -l {path}", terms=terms)
-    elif not row["edited"]:
+    elif not row["edited"]:  # only its metadata changed
         what = f"{where} was changed: {row['detail']}"
         yield view.clue(Weight.CHANGE, what, affects, f"ls -l {path}", terms=terms, loaded=False)
-    elif not row["content"]:
+    elif not row["content"]:  # it may contain secrets
         yield replaced(view, path, affects)
     else:
-        try:
-            changed = _redacted_edits(path, row["content"], row["current"])
-        except InvalidFileError as error:
-            if not is_manifest:
-                yield view.clue(
-                    Weight.DEFECT, f"{where} {error}", affects, f"cat -n {path}", terms=terms
-                )
-            return
-        # `labtool etcd restore` changes the token.
-        changed = [edit for edit in changed if edit.name != "--initial-cluster-token"]
-        yield from edit_clues(view, path, affects, changed)
+        yield from _edited_file(view, row, affects, terms)
+
+
+def _edited_file(
+    view: NodeView, row: Json, affects: list[str | Part], terms: tuple[str, ...]
+) -> Iterator[Clue]:
+    path = row["path"]
+    try:
+        changed = _redacted_edits(path, deployed=row["content"], current=row["current"])
+    except InvalidFileError as error:
+        if posixpath.dirname(path) != DEFAULT_DIRECTORY:  # static_pods.py reports a manifest
+            what = f"{path} on {view.name} {error}"
+            yield view.clue(Weight.DEFECT, what, affects, f"cat -n {path}", terms=terms)
+        return
+    # `labtool etcd restore` changes the token.
+    changed = [edit for edit in changed if edit.name != "--initial-cluster-token"]
+    yield from edit_clues(view, path, affects, changed)
 
 
 def _is_required(view: NodeView, path: str) -> bool:

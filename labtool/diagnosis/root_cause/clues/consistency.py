@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Sequence
+from typing import NamedTuple
 
 from labtool.diagnosis.root_cause.clues import balancer
 from labtool.diagnosis.root_cause.clues.node_view import KUBELET_CONFIG, NodeView
@@ -19,25 +20,44 @@ from labtool.diagnosis.root_cause.model import (
 )
 from labtool.provision.providers import join_names
 
-# Every API server must be able to read what another writes.
+
+class _KeyUse(NamedTuple):
+    """Something that each API server writes, and that all others must be able to read.
+
+    Attributes:
+        writes, reads: the entries of `NodeFacts.keys` that list what a server uses and accepts.
+        problem: the message, with `{}` for the nodes that reject it.
+    """
+
+    writes: str
+    reads: str
+    problem: str
+    terms: tuple[str, ...]
+
+
 _KEY_USES = (
-    (
-        "encrypts",
-        "decrypts",
-        "encrypts Secrets with a key that {} cannot decrypt: --encryption-provider-config differs",
-        ("decrypt", "transform", "informer-sync"),
+    _KeyUse(
+        writes="encrypts",
+        reads="decrypts",
+        problem=(
+            "encrypts Secrets with a key that {} cannot decrypt: "
+            "--encryption-provider-config differs"
+        ),
+        terms=("decrypt", "transform", "informer-sync"),
     ),
-    (
-        "signs",
-        "verifies",
-        "signs service account tokens with a key that --service-account-key-file on {} lacks",
-        ("bearer token", "Unauthorized"),
+    _KeyUse(
+        writes="signs",
+        reads="verifies",
+        problem=(
+            "signs service account tokens with a key that --service-account-key-file on {} lacks"
+        ),
+        terms=("bearer token", "Unauthorized"),
     ),
-    (
-        "issues",
-        "accepts",
-        "issues tokens with a --service-account-issuer that is not accepted on {}",
-        ("bearer token", "Unauthorized"),
+    _KeyUse(
+        writes="issues",
+        reads="accepts",
+        problem="issues tokens with a --service-account-issuer that is not accepted on {}",
+        terms=("bearer token", "Unauthorized"),
     ),
 )
 
@@ -45,21 +65,21 @@ _KEY_USES = (
 def keys(views: Sequence[NodeView]) -> Iterator[Clue]:
     """Yield the API servers whose Secrets or tokens another one cannot read."""
     servers = [view for view in views if view.facts.keys]
-    for writes, reads, text, terms in _KEY_USES:
-        readable = {v.name: set(v.facts.keys[reads]) for v in servers if reads in v.facts.keys}
-        rejections = []
-        for view in servers:
-            used = set(view.facts.keys.get(writes, ())) - {"identity"}
-            rejecting = [name for name, known in readable.items() if not used <= known]
-            if rejecting:
-                rejections.append((view, rejecting))
-        if not rejections:
+    for use in _KEY_USES:
+        rejected_by = {view.name: _rejecting_nodes(view, servers, use) for view in servers}
+        if not any(rejected_by.values()):
             continue
         # The server that the most others reject is the one that was changed.
-        view, rejecting = max(rejections, key=lambda item: len(item[1]))
-        what = f"{API} on {view.name} {text.format(join_names(rejecting))}"
+        view = max(servers, key=lambda view: len(rejected_by[view.name]))
+        what = f"{API} on {view.name} {use.problem.format(join_names(rejected_by[view.name]))}"
         affects: list[str | Part] = [API, Part(API), EVERYTHING]
-        yield view.clue(Weight.FAULT, what, affects, f"pgrep -a {API}", terms=terms)
+        yield view.clue(Weight.FAULT, what, affects, f"pgrep -a {API}", terms=use.terms)
+
+
+def _rejecting_nodes(writer: NodeView, servers: list[NodeView], use: _KeyUse) -> list[str]:
+    used = set(writer.facts.keys.get(use.writes, ())) - {"identity"}  # that provider has no key
+    readers = [view for view in servers if use.reads in view.facts.keys]
+    return [view.name for view in readers if not used.issubset(view.facts.keys[use.reads])]
 
 
 def clues(view: NodeView) -> Iterator[Clue]:
@@ -79,6 +99,11 @@ def _scheduler_profiles(view: NodeView) -> Iterator[Clue]:
         yield view.clue(Weight.DEFECT, what, [SCHEDULER], f"cat {path}", outlook=outlook)
 
 
+def _first_item(value: object) -> str:
+    """Return `a` for both `["a", "b"]` and `"a"`. An edited field can have any type."""
+    return str(value).strip("[]'").partition("'")[0]
+
+
 def _cluster_dns(view: NodeView) -> Iterator[Clue]:
     """Yield a clue if pods get other DNS settings than the cluster has, or a node-local cache."""
     config, stored = view.kubelet_config, view.stored.get("kubelet")
@@ -89,8 +114,9 @@ def _cluster_dns(view: NodeView) -> Iterator[Clue]:
         ("clusterDomain", "cluster-domain", view.topology.domain),
     ):
         override = view.flags(KUBELET).get(flag)
-        value = override or str(config.get(field, "not set")).strip("[]'").partition("'")[0]
+        value = override or _first_item(config.get(field, "not set"))
         first = value.partition(",")[0].rstrip(".")
+        # A node-local DNS cache listens on an address of one of the node's interfaces.
         is_cache = any(f"'{first}/" in str(i) for i in (view.facts.interfaces or {}).values())
         is_intended = first == expected or f"'{first}'" in repr(stored.get(field))
         if not is_intended and not is_cache:

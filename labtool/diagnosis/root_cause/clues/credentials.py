@@ -101,11 +101,13 @@ def _certificate_problem(view: NodeView, path: str, key_matches: bool | None) ->
         return "is not a certificate"
     pki = certificates_dir(view.topology, view.node)
     name, leaf = path.removeprefix(f"{pki}/").removeprefix(f"{PKI}/"), chain[0]
-    if problem := validity_problem(view, chain[-1] if name in CAS else chain[0]):
+    is_ca = name in CAS
+    if problem := validity_problem(view, chain[-1] if is_ca else leaf):
         return problem
-    if key_matches is False and not (name in CAS and len(chain) > 1):
+    is_ca_bundle = is_ca and len(chain) > 1  # the key may belong to any of its certificates
+    if key_matches is False and not is_ca_bundle:
         return "does not match its private key"
-    if name in CAS or path.endswith("/kubelet.crt"):  # the kubelet signs that one itself
+    if is_ca or path.endswith("/kubelet.crt"):  # the kubelet signs that one itself
         return ""
     ca = f"{pki}/{_issuing_ca(name)}"
     # A certificate that the user added may have any issuer.
@@ -130,7 +132,7 @@ def _names_problem(view: NodeView, name: str, leaf: x509.Certificate) -> str:
     }
     advertised = view.topology.flags(view.node, ETCD).get("advertise-client-urls")
     if name.startswith("etcd/") and advertised and view.node.url_host not in advertised:
-        required.clear()  # its clients use a name or another network
+        return ""  # its clients use a name or another network
     missing = x509_info.missing_names(leaf, required.get(name, ()))
     return f"is not valid for {join_names(missing)}" if missing else ""
 

@@ -17,7 +17,8 @@ def clues(topology: Topology, observation: Observation) -> Iterator[Clue]:
     """Yield the plugin's recent settings, unexpected node addresses and rejected tokens."""
     if (store := topology.cni.datastore) and (api := observation.api):
         settings = (_setting(topology, store, obj) for obj in api.plugin_objects or ())
-        yield from (clue for clue in settings if clue.precedes(None))
+        # Only a setting from the last day is a suspect.
+        yield from (clue for clue in settings if clue.precedes(failure_age=None))
         yield from _addresses(topology, store, api.nodes or {})
         yield from _tokens(topology, store, api.sandbox_errors or {})
 

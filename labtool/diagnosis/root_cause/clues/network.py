@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Sequence
+from typing import NamedTuple
 
 from labtool.diagnosis.root_cause.clues import cni_config, pod_network
 from labtool.diagnosis.root_cause.clues.node_view import NodeView
@@ -38,11 +39,16 @@ def clues(view: NodeView) -> Iterator[Clue]:
         yield from _resolver(view)
 
 
-def _node_interface(view: NodeView) -> tuple[str, Json] | None:
+class _Interface(NamedTuple):
+    name: str
+    facts: Json
+
+
+def _node_interface(view: NodeView) -> _Interface | None:
     """Return the interface that has the node's address."""
     for name, interface in (view.facts.interfaces or {}).items():
         if any(address.startswith(f"{view.node.address}/") for address in interface["addresses"]):
-            return name, interface
+            return _Interface(name, interface)
     return None
 
 
@@ -54,12 +60,12 @@ def _interfaces(view: NodeView) -> Iterator[Clue]:
     if main is None and view.topology.capabilities(view.node).has_container:
         what = f"{view.name} no longer has its IP address, {view.node.address}"
         yield view.clue(Weight.FAULT, what, everything, "ip address", down=True)
-    users = dict.fromkeys((*cni.devices.values(), pod_network.BRIDGE), (cni.component, NETWORK))
+    pod_devices = {*cni.devices.values(), pod_network.BRIDGE}
     for name, interface in interfaces.items():
-        is_main = main is not None and name == main[0]
-        if not interface["up"] and (is_main or name in users):
+        is_main = main is not None and name == main.name
+        if not interface["up"] and (is_main or name in pod_devices):
             what, fix = f"the interface {name} on {view.name} is down", f"ip link set {name} up"
-            affects = everything if is_main else users[name]
+            affects = everything if is_main else [cni.component, NETWORK]
             yield view.clue(
                 Weight.FAULT, what, affects, "ip link", fix=view.shell(fix), down=is_main
             )
@@ -67,7 +73,7 @@ def _interfaces(view: NodeView) -> Iterator[Clue]:
 
 def small_mtus(views: Sequence[NodeView]) -> Iterator[Clue]:
     """Yield the nodes whose MTU is smaller than that of another node."""
-    mtus = {view.name: main[1]["mtu"] for view in views if (main := _node_interface(view))}
+    mtus = {view.name: main.facts["mtu"] for view in views if (main := _node_interface(view))}
     most = max(mtus.values(), default=0)
     for view in views:
         if view.node.role not in CLUSTER or mtus.get(view.name, most) == most:

@@ -54,29 +54,31 @@ def _taints(topology: Topology, nodes: dict[str, Json]) -> Iterator[Clue]:
         name: [taint for taint in node["taints"] if taint["effect"] != "PreferNoSchedule"]
         for name, node in nodes.items()
     }
-    is_everywhere = all(taints.values())
+    all_tainted = all(taints.values())
     for node in topology.expected_nodes:
         configured = node_settings.of(topology.spec, node.name).taints
         planned = topology.default_taints(node) if configured is None else configured
         expected = {node_settings.taint_object(t)["key"] for t in planned}
-        added = (taint for taint in taints.get(node.name, ()) if taint["key"] not in expected)
-        for taint in (taint for taint in added if not is_condition_taint(taint["key"])):
-            is_cordon = taint["key"] == "node.kubernetes.io/unschedulable"
-            state = (
-                "is cordoned" if is_cordon else f"has the taint {taint['key']}:{taint['effect']}"
-            )
-            others = ", and no other node accepts ordinary pods" if is_everywhere else ""
-            yield Clue(
-                Weight.DEFECT if is_everywhere else Weight.CHANGE,
-                f"Node {node.name} {state}{others}",
-                (Part(SCHEDULER), Part(KUBELET, node.name)),
-                node.name,
-                kubectl(topology, f"describe node {node.name}"),
-                terms=("unschedulable",) if is_cordon else ("untolerated taint",),
-                outlook="new pods stay Pending",
-                loaded=False,
-                is_state=True,
-            )
+        for taint in taints.get(node.name, ()):
+            if taint["key"] not in expected and not is_condition_taint(taint["key"]):
+                yield _added_taint(topology, node, taint, all_tainted=all_tainted)
+
+
+def _added_taint(topology: Topology, node: Node, taint: Json, *, all_tainted: bool) -> Clue:
+    is_cordon = taint["key"] == "node.kubernetes.io/unschedulable"
+    state = "is cordoned" if is_cordon else f"has the taint {taint['key']}:{taint['effect']}"
+    others = ", and no other node accepts ordinary pods" if all_tainted else ""
+    return Clue(
+        Weight.DEFECT if all_tainted else Weight.CHANGE,
+        f"Node {node.name} {state}{others}",
+        parts=(Part(SCHEDULER), Part(KUBELET, node.name)),
+        node=node.name,
+        command=kubectl(topology, f"describe node {node.name}"),
+        terms=("unschedulable",) if is_cordon else ("untolerated taint",),
+        outlook="new pods stay Pending",
+        loaded=False,
+        is_state=True,
+    )
 
 
 def out_of_memory(topology: Topology, pods: list[Json]) -> Iterator[Clue]:

@@ -55,7 +55,7 @@ def _object(topology: Topology, managed: Json) -> Iterator[Clue]:
         fix = _how_to_recreate(topology)
         yield Clue(weight, f"{where} was deleted", parts, "", command, terms, fix=fix, outlook="")
     for path, old, new in managed["fields"]:
-        if "age" in managed:
+        if "age" in managed:  # it comes from managedFields, not from labtool's own record
             changes = _new_values(kind, where, path, list(edits(old, new, path)))
         else:
             changes = _differences(kind, where, path, old, new)

@@ -1,4 +1,8 @@
-"""Parses configuration files, and lists the settings in which two versions of one differ."""
+"""Parses configuration files, and lists the settings in which two versions of one differ.
+
+For example, `edits({"maxPods": 110}, {"maxPods": 5})` yields `Edit("maxPods", "110", "5")`.
+Mappings are compared by field, flags by name, and any other text by line.
+"""
 
 from __future__ import annotations
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 from pathlib import PurePosixPath
+from typing import NamedTuple
 
 from labtool.diagnosis.root_cause.clues.credentials import (
     CAS,
@@ -22,7 +23,6 @@ from labtool.diagnosis.root_cause.model import (
 from labtool.diagnosis.root_cause.parts import (
     certificates_dir,
 )
-from labtool.model import Json
 from labtool.model.pki.cert_specs import PKI
 from labtool.provision.providers import join_names
 
@@ -39,17 +39,32 @@ _SHARED_KEYS = {
 }
 
 
+class _Copy(NamedTuple):
+    """A file on one node. Two copies agree if they share a certificate or a digest."""
+
+    view: NodeView
+    path: str
+    content: frozenset[object]
+
+
 def clues(views: Sequence[NodeView]) -> Iterator[Clue]:
     """Yield a clue for each node whose CAs or shared keys differ from those of the other nodes."""
     directories = sorted({PKI, *(certificates_dir(v.topology, v.node) for v in views)})
     files = [f"{directory}/{name}" for directory in directories for name in CAS]
-    cas = _differing((v, path, frozenset(chain_of(v, path))) for v in views for path in files)
-    keys = _differing((v, p, frozenset([d])) for v in views for p, d in v.facts.digests.items())
+    cas = _differing(
+        _Copy(view, path, frozenset(chain_of(view, path))) for view in views for path in files
+    )
+    keys = _differing(
+        _Copy(view, path, frozenset([digest]))
+        for view in views
+        for path, digest in view.facts.digests.items()
+    )
     for view in views:
         if differing := cas.get(view.name):
-            paths, others = join_names(list(differing)), join_names(next(iter(differing.values())))
-            what = f"{view.name} has a different CA than {others}: {paths}"
-            command = f"openssl x509 -noout -fingerprint -dates -in {next(iter(differing))}"
+            paths = list(differing)
+            others = join_names(differing[paths[0]])
+            what = f"{view.name} has a different CA than {others}: {join_names(paths)}"
+            command = f"openssl x509 -noout -fingerprint -dates -in {paths[0]}"
             affects: list[str | Part] = [CERTIFICATES, *view.components, EVERYTHING]
             fix = f"copy the CA files from {others}, and reissue the certificates of {view.name}"
             yield view.clue(Weight.DEFECT, what, affects, command, terms=TLS_TERMS, fix=fix)
@@ -60,21 +75,23 @@ def clues(views: Sequence[NodeView]) -> Iterator[Clue]:
             yield view.clue(Weight.FAULT, what, affects, f"sha256sum {path}", terms=terms)
 
 
-def _differing(files: Iterable[tuple[NodeView, str, frozenset[object]]]) -> dict[str, Json]:
-    """Return, by node, the files in which it is the odd one out, with the nodes that disagree."""
-    copies = [(view, path, value) for view, path, value in files if value]
-    differing: dict[str, Json] = {}
-    for path, own in dict.fromkeys((path, value) for _, path, value in copies):
-        holders = [(view, value) for view, its_path, value in copies if its_path == path]
-        others = [view for view, value in holders if own.isdisjoint(value)]
-        edited = sum(path in view.changed_files for view in others)
-        is_minority = 2 * len(others) > len(holders)
-        for view in (view for view, value in holders if value == own):
-            # A known edit shows who is wrong. Without one, the majority decides.
-            if path in view.changed_files:
-                is_odd = edited < len(others)
-            else:
-                is_odd = is_minority and not edited
-            if is_odd:
-                differing.setdefault(view.name, {})[path] = [other.name for other in others]
+def _differing(files: Iterable[_Copy]) -> dict[str, dict[str, list[str]]]:
+    """Return the odd copies and who disagrees, such as `{"m3": {PATH: ["m1", "m2"]}}`."""
+    copies = [copy for copy in files if copy.content]
+    differing: dict[str, dict[str, list[str]]] = {}
+    for path, content in dict.fromkeys((copy.path, copy.content) for copy in copies):
+        same_path = [copy for copy in copies if copy.path == path]
+        disagreeing = [copy.view for copy in same_path if content.isdisjoint(copy.content)]
+        for copy in same_path:
+            if copy.content == content and _is_odd(copy, disagreeing, total=len(same_path)):
+                differing.setdefault(copy.view.name, {})[path] = [v.name for v in disagreeing]
     return differing
+
+
+def _is_odd(copy: _Copy, disagreeing: list[NodeView], total: int) -> bool:
+    """Decide whether a copy is the wrong one: by the known edits, or else by the majority."""
+    others_edited = [copy.path in view.changed_files for view in disagreeing]
+    if copy.path in copy.view.changed_files:
+        return not all(others_edited)
+    is_minority = 2 * len(disagreeing) > total
+    return is_minority and not any(others_edited)

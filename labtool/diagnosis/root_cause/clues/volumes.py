@@ -70,6 +70,7 @@ def _containing(path: str, mounts: dict[str, Json]) -> list[str]:
 
 
 def _file_problem(path: str, mounts: dict[str, Json], volumes: Json, paths: dict[str, str]) -> str:
+    """Follow a path in the container to the node, through its innermost mount, and check it."""
     if not path.startswith("/"):
         return ""
     if not (containing := _containing(path, mounts)):
