@@ -97,6 +97,7 @@ class Merge:
         kept = [(start, end, items) for start, end, items in user_edits if not overlaps(start, end)]
         self.conflict |= kept != user_edits
         merged = list(base)
+        # Start at the end, so that the remaining indexes stay valid.
         for start, end, items in sorted([*kept, *labtool_edits], key=lambda e: e[:2], reverse=True):
             merged[start:end] = items
         return merged
@@ -166,15 +167,7 @@ def file(
         # A renewal is meant to replace labtool's own entries.
         return content, replaced and not keep
     if path == encryption.PATH:
-        # Provider order matters, so this file is either kept or replaced. It can be kept only if
-        # it has every key that labtool is adding. Without `keep`, it must also have a key that the
-        # new version lacks.
-        base_keys, user_keys, new_keys = (
-            set(encryption.parse(version).keys) for version in (base or new, edited, new)
-        )
-        has_added_keys = user_keys.issuperset(new_keys - base_keys)
-        has_own_keys = bool(user_keys - new_keys)
-        keep_edited = has_added_keys and (keep or has_own_keys)
+        keep_edited = _keeps_encryption_config(base or new, edited, new, keep=keep)
         return (edited, False) if keep_edited else (new, True)
     if base is None or not keep:
         return new, True
@@ -184,6 +177,16 @@ def file(
     except UnicodeDecodeError:
         return new, True
     return text.encode(), merge.conflict
+
+
+def _keeps_encryption_config(base: bytes, edited: bytes, new: bytes, *, keep: bool) -> bool:
+    """Return whether the user's file stays. It is never merged, because provider order matters."""
+    base_keys, user_keys, new_keys = (
+        set(encryption.parse(version).keys) for version in (base, edited, new)
+    )
+    has_added_keys = user_keys.issuperset(new_keys - base_keys)
+    has_own_keys = bool(user_keys - new_keys)
+    return has_added_keys and (keep or has_own_keys)
 
 
 def _kubeconfig(edited: bytes, new: bytes, *, keep_context: bool) -> tuple[bytes, bool]:

@@ -74,6 +74,9 @@ class NodeFile:
     overridden: bool = False
 
 
+# Delegation to Ansible
+
+
 class Extension(Protocol):
     """Ansible's template engine. The context holds it under the name `EXTENSION`."""
 
@@ -84,7 +87,13 @@ class Extension(Protocol):
         """Evaluate a Jinja2 expression."""
 
 
+# The extension for the template that is being rendered, or None outside a play.
+_ACTIVE: ContextVar[Extension | None] = ContextVar("extension", default=None)
+
+
 class _Context(Context):
+    """Asks the extension for the variables that a template's context lacks."""
+
     def resolve_or_missing(self, key: str) -> Any:
         value = super().resolve_or_missing(key)
         if value is missing and (extension := _ACTIVE.get()):
@@ -126,7 +135,7 @@ def _concrete(value: Any) -> Any:
     )
 
 
-_ACTIVE: ContextVar[Extension | None] = ContextVar("extension", default=None)
+# The Jinja2 environment and its filters
 
 
 @functools.cache
@@ -195,6 +204,9 @@ def _yaml_text(text: str) -> str:
         return text if yaml.safe_load(text) == text else json.dumps(text)
     except (yaml.YAMLError, ValueError):  # an impossible date raises ValueError
         return json.dumps(text)
+
+
+# Rendering
 
 
 def render_tree(
@@ -317,6 +329,7 @@ def _render(
             f"failed to render template {location}: {error}",
             next_step="fix the template, or define the variable in the inventory",
         ) from error
+    # An override that expects one value for each flag prints a repeated one as a Python list.
     if flag := next((flag for flag in REPEATED if f"--{flag}=['" in text), ""):
         raise LabtoolError(
             f"template {source} prints the list of values for --{flag} as one value",
@@ -337,6 +350,9 @@ def _digest_below(
     """
     selected = [path for path in sorted(sources) if path.startswith(prefixes)]
     return _digest("".join(_render(environment, path, sources[path], context) for path in selected))
+
+
+# Secrecy and permissions
 
 
 def is_public(role: str, path: str, overrides: str) -> bool:

@@ -37,6 +37,7 @@ def describe() -> dict[str, Any]:
     return {
         **facts,
         "servers": servers,
+        # kube-ipvs0 has the addresses of Services, not of the host.
         "addresses": re.findall(r"(?m)^\d+: (?!kube-ipvs)\S+ +inet6? ([^/\s]+)", addresses),
         "manifests": {
             p.stem: read_without_secrets(p) for p in _KUBERNETES.glob("manifests/*.yaml")
@@ -46,15 +47,15 @@ def describe() -> dict[str, Any]:
         "etcd_config": "".join(
             map(read_without_secrets, re.findall(r"-config-file[= ](\S+)", etcd))
         ),
-        "units": [
-            unit
-            for unit in _UNITS
-            if any(Path("/etc/systemd/system").glob(f"*.wants/{unit}.*"))
-            or command_output("systemctl", "is-active", unit).strip() == "active"
-        ],
+        "units": [unit for unit in _UNITS if _is_enabled_or_active(unit)],
         "cni": sorted(path.name for path in Path("/etc/cni/net.d").glob("*.conf*")),
         "distributions": [name for name, path in _DISTRIBUTIONS.items() if Path(path).exists()],
     }
+
+
+def _is_enabled_or_active(unit: str) -> bool:
+    is_enabled = any(Path("/etc/systemd/system").glob(f"*.wants/{unit}.*"))
+    return is_enabled or command_output("systemctl", "is-active", unit).strip() == "active"
 
 
 def api_access(server: str, seconds: float) -> list[Any]:
@@ -66,4 +67,4 @@ def api_access(server: str, seconds: float) -> list[Any]:
             if response.get("status") == _OK:
                 return [path, True]
             loadable.append(path)
-    return ["".join(loadable[:1]), False]
+    return [loadable[0] if loadable else "", False]

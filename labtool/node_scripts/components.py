@@ -1,4 +1,8 @@
-"""Collects the state of a node's components: units, processes, containers, health and logs."""
+"""Collects the state of a node's components: units, processes, containers, health and logs.
+
+`collect` is the entry point. Each component in its request has a `name`, the names of its
+`processes`, a `health` URL, and a pattern for its `pods`, which is empty for a systemd unit.
+"""
 
 from __future__ import annotations
 
@@ -39,6 +43,9 @@ _NEW_SECONDS = 60
 _OK = 200
 
 
+# Health endpoints and etcd
+
+
 def _health(url: str, pid: str, timeout: float) -> dict[str, Any]:
     """Query a health endpoint. If it has moved, look for it on the process's other ports."""
     result = http_request(url, timeout)
@@ -64,7 +71,8 @@ def _client_url(default: str) -> str:
 
 def _etcd(client: list[str], timeout: float) -> dict[str, Any]:
     """Return the local member's status and member list. Neither needs a quorum."""
-    url, certificate, private_key = _client_url(client[0]), *client[1:]
+    default_url, certificate, private_key = client
+    url = _client_url(default_url)
     context = unverified_context() if url.startswith("https:") else None
     try:
         if context:
@@ -78,6 +86,9 @@ def _etcd(client: list[str], timeout: float) -> dict[str, Any]:
             return {**view, "error": response["text"]}
         view[key] = json.loads(response["text"])
     return view
+
+
+# Processes and containers
 
 
 def _processes(names: set[str]) -> list[dict[str, Any]]:
@@ -122,14 +133,17 @@ def _newest_pod(pattern: str) -> Path | None:
     return max(pods, key=pods.__getitem__, default=None)
 
 
-def _containers(listed: list[dict[str, Any]], uid: str, timeout: float) -> list[dict[str, Any]]:
-    """Return a pod's containers, newest first. A `timeout` of 0 leaves out the exit codes."""
+def _containers(
+    listed: list[dict[str, Any]], uid: str, timeout: float, *, exit_codes: bool
+) -> list[dict[str, Any]]:
+    """Return a pod's containers, newest first. Each exit code takes a call of crictl."""
     own = [c for c in listed if c["labels"].get("io.kubernetes.pod.uid") == uid]
     containers = []
     for container in sorted(own, key=lambda c: -int(c["createdAt"])):
         running = container["state"] == "CONTAINER_RUNNING"
-        inspect = timeout and not running
-        status = _crictl(timeout, "inspect", container["id"]).get("status", {}) if inspect else {}
+        status = {}
+        if exit_codes and not running:
+            status = _crictl(timeout, "inspect", container["id"]).get("status", {})
         containers.append(
             {
                 "name": container["metadata"]["name"],
@@ -143,21 +157,28 @@ def _containers(listed: list[dict[str, Any]], uid: str, timeout: float) -> list[
     return containers
 
 
+# Logs, as lists of (time, line)
+
+
 def _join_values(entries: list[tuple[float, str]]) -> list[tuple[float, str]]:
     """Put klog's multi-line values, which are indented between `key=<` and ` >`, on one line."""
     joined: list[tuple[float, str]] = []
-    is_open = False
+    in_value = False
     for logged, line in entries:
-        if is_open and line[:1].isspace():
-            is_open = not line.startswith(" >")
-            start, text = joined[-1][0], joined[-1][1][:_LINE_LENGTH]
-            if text.endswith("=<"):
-                joined[-1] = (start, f'{text[:-1]}"{line.strip()}')
-            else:
-                joined[-1] = (start, f"{text} {line.strip()}" if is_open else f'{text}"{line[2:]}')
-        else:
-            is_open = line.endswith("=<")
+        if not (in_value and line[:1].isspace()):
+            in_value = line.endswith("=<")
             joined.append((logged, line))
+            continue
+        in_value = not line.startswith(" >")
+        started, text = joined.pop()
+        text = text[:_LINE_LENGTH]
+        if text.endswith("=<"):  # quotes replace the angle brackets
+            text = f'{text[:-1]}"{line.strip()}'
+        elif in_value:
+            text = f"{text} {line.strip()}"
+        else:
+            text = f'{text}"{line[2:]}'
+        joined.append((started, text))
     return joined
 
 
@@ -170,7 +191,7 @@ def _problems(entries: list[tuple[float, str]]) -> list[tuple[float, str]]:
             # One plugin's error is repeated at once by all plugins that depend on it.
             if _PLUGIN.search(line) and key in distinct and logged - distinct[key][0] < 1:
                 continue
-            distinct.pop(key, None)
+            distinct.pop(key, None)  # moves the line to the end
             distinct[key] = (logged, line)
     lines = list(distinct.values())
     kept = lines[:_FIRST_LINES] + lines[_FIRST_LINES:][-_LAST_LINES:]
@@ -186,8 +207,13 @@ def _pod_log(pod: Path) -> list[tuple[float, str]]:
                 log.seek(max(path.stat().st_size - _TAIL_BYTES, 0))
                 text = log.read().decode(errors="replace")
             entries += _CRI_LOG_LINE.findall(text) or _docker_log_lines(text)
-    kept = _problems([(i, line) for i, (_, _, line) in enumerate(entries)])
-    return [(_epoch(*entries[int(index)][:2]), line) for index, line in kept]
+    # Line numbers stand in for the times, so that only those of the problems need parsing.
+    numbered = [(float(number), line) for number, (_, _, line) in enumerate(entries)]
+    problems = []
+    for number, line in _problems(numbered):
+        seconds, zone, _ = entries[int(number)]
+        problems.append((_epoch(seconds, zone), line))
+    return problems
 
 
 def _docker_log_lines(text: str) -> list[tuple[str, str, str]]:
@@ -206,6 +232,9 @@ def _journal(unit: str, timeout: float) -> list[tuple[float, str]]:
     argv = ("journalctl", "--no-pager", "-qao", "short-unix", "-n1500", "-u", unit)
     lines = re.findall(r"(?m)^([\d.]+) \S+ [^:]+: (.*)$", command_output(*argv, timeout=timeout))
     return _problems([(float(logged), line) for logged, line in lines])
+
+
+# The report
 
 
 def _own_process(
@@ -269,12 +298,15 @@ def collect(request: dict[str, Any], *, detailed: bool = False) -> dict[str, Any
     )
     facts = {c["name"]: instance for c, instance in zip(components, instances)}  # noqa: B905
     for name, instance in facts.items():
-        instance["unit"], uid = (units or {}).get(name), instance.pop("uid")
+        uid = instance.pop("uid")
+        instance["unit"] = (units or {}).get(name)
         if "containers" in listed:
             needs_exit_codes = detailed or bool(instance.get("log"))
-            seconds = timeout * needs_exit_codes
-            instance["containers"] = _containers(listed["containers"], uid, seconds)
-        # Without a record, only its log shows that the requests of a healthy pod are rejected.
+            instance["containers"] = _containers(
+                listed["containers"], uid, timeout, exit_codes=needs_exit_codes
+            )
+        # If labtool has no record of the node's files, only a log shows that the requests of a
+        # healthy pod are rejected.
         if uid and "log" not in instance and not request["has_record"] and name != "etcd":
             instance["log"] = _pod_log(_POD_LOGS / f"{instance['pod'].replace('/', '_')}_{uid}")
     return {

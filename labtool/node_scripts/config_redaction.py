@@ -30,6 +30,7 @@ _COMMENT = re.compile(
 
 _UNIT_PATH = re.compile(r"\.service(\.d/|$)")
 _ENVIRONMENT_PATH = re.compile(r"\.env$|/(default|sysconfig)/[^/]+$")
+# NAME=VALUE in a unit and in an environment file. The groups are `NAME=`, the name and the value.
 _DIRECTIVE = re.compile(r"(?m)^([ \t]*(?:export )?(\w+)[ \t]*=)((?:\\\r?\n(?:#\n)*|[^\r\n])*)")
 _VARIABLE = re.compile(
     rf"(?m)^([ \t]*(?:export )?([\w.-]+)[ \t]*=)((?:{_STRING})?(?:\\\r?\n|[^\r\n])*)"
@@ -46,11 +47,13 @@ _FIELD = re.compile(
     r"""(?m)^[ \t]*\[+ *(?P<table>[\w"'][^\n,]*?) ?\]+[ \t#]*\r?$"""
     r"""|(?<![^\s{,])(?P<key>["']?\w[\w."'/-]*)[ \t]*(?P<sign>=|:(?!//))[ \t]*"""
 )
+# The forms of a value: [a, b], {a: b}, TOML's triple quotes, and the start of any mapping.
 _LIST = re.compile(rf"""\[(?:{_STRING}|[^\]"'])*\]""")
 _FLAT_MAPPING = re.compile(rf"""\{{(?:{_STRING}|[^{{}}"'])*\}}""")
 _LONG_STRING = re.compile(r"(?s)(\"{3}|'{3}).*?\1")
 _MAPPING = re.compile(r"""\{|[\s#]*\n\s*["']?[\w.-]+["']?:\s""")
 _HEADERS = re.compile(r"""(?i)(?<!http)headers?["']?(\.|$)""")
+# The `name: X` next to a `value:`.
 _NAME_BEFORE = re.compile(r"""\bname["']?: *["']?([\w.-]+)["']?[\s,#]*\Z""")
 _NAME_AFTER = re.compile(r"""[\s,#]*["']?name["']?: *["']?([\w.-]+)""")
 # The lists whose items have a `value`, but are not variables.
@@ -113,6 +116,7 @@ def _assignment(word: re.Match[str]) -> str:
 
 
 def _directive(line: re.Match[str]) -> str:
+    """Redact a line of a unit. Only the commands of components keep their arguments."""
     prefix, name, value = line.groups()
     if re.fullmatch(r"(?i)env\w*ment", name):  # it may be misspelled
         return prefix + _WORD.sub(_assignment, value)
@@ -138,7 +142,7 @@ class _Fields:
     def redacted(self) -> str:
         text, parts, position = self._text, [], 0
         for field in _FIELD.finditer(text):
-            if field.start() < position:
+            if field.start() < position:  # within a value that was replaced
                 continue
             if field["table"]:
                 self._table = field["table"]
@@ -171,11 +175,12 @@ class _Fields:
         if key == "value":
             rule = _VALUE_RULES.get(self._list, redact_variable)
             return _replaced(value, rule(self._item_name(field, value), content))
-        if _MAPPING.match(value):
+        if _MAPPING.match(value):  # its keys are visited next
             if _HEADERS.search(key) or key == "env":
                 self._headers_end = field.end() + len(value)
             return value
-        if re.match(r"(&\S+ *)?(\[|[\s#]*\n *- )", value):
+        is_list = re.match(r"(&\S+ *)?(\[|[\s#]*\n *- )", value)
+        if is_list:
             self._list = key
             return self._redacted_list(field, value)
         if self._is_header(field) and content:

@@ -46,8 +46,10 @@ def file_change(row: dict[str, Any]) -> dict[str, Any]:
     path = Path(row["path"])
     if not os.path.lexists(path):
         return {"change": "missing"}
-    if row["once"] or row["link"]:
-        same = row["once"] or (path.is_symlink() and str(path.readlink()) == row["link"])
+    if row["once"]:  # labtool only creates it, and others may change it
+        return {}
+    if row["link"]:
+        same = path.is_symlink() and str(path.readlink()) == row["link"]
         return {} if same else {"change": "modified", "detail": f"not a symlink to {row['link']}"}
     stat, digest = path.lstat(), hashlib.sha256(read_bytes(path)).hexdigest()
     details = [f"owner {stat.st_uid}"] if stat.st_uid != os.geteuid() else []
@@ -76,14 +78,12 @@ def sysctl_changes(rows: list[dict[str, Any]]) -> dict[str, list[str]]:
         if row["path"].startswith("/etc/sysctl.d/"):
             text = base64.b64decode(row.get("content", "")).decode()
             deployed.update(re.findall(r"^-?([\w.-]+) *= *(.+)$", text, re.MULTILINE))
-    current = {
-        key: read_bytes(Path("/proc/sys", *key.split("."))).decode().split() for key in deployed
-    }
-    return {
-        k: [v, " ".join(current[k])]
-        for k, v in deployed.items()
-        if current[k] not in ([], v.split())
-    }
+    differing = {}
+    for key, value in deployed.items():
+        current = read_bytes(Path("/proc/sys", *key.split("."))).decode().split()
+        if current and current != value.split():
+            differing[key] = [value, " ".join(current)]
+    return differing
 
 
 def host_paths(text: str) -> list[Path]:
@@ -95,15 +95,20 @@ def encryption_configs(unedited: set[str]) -> list[dict[str, Any]]:
     """Return every EncryptionConfiguration in /etc/kubernetes or mounted into the API server."""
     manifest = read_bytes(KUBERNETES / "manifests/kube-apiserver.yaml").decode(errors="replace")
     flags = re.findall(r"^[^#\n]*--encryption-provider-config=([^\s\"']+)", manifest, re.MULTILINE)
-    used = [Path(flag) for flag in flags[-1:]]
     mounts = host_paths(manifest)
-    used += [mount / path.name for path in used for mount in mounts] + mounts
-    # Recognize the files by their content. The first match among `used` is the active one.
+    # The flag has a path in the pod. On the node, it may be in a mounted directory, or be a mount.
+    candidates = mounts
+    if flags:
+        in_pod = Path(flags[-1])
+        candidates = [in_pod, *(mount / in_pod.name for mount in mounts), *mounts]
+    # Recognize the files by their content. The first candidate that matches is the active one.
     marker = re.compile(rb"kind\W+EncryptionConfiguration|\b(aescbc|aesgcm|secretbox):")
     paths = [
-        p for p in dict.fromkeys([*used, *KUBERNETES.rglob("*")]) if marker.search(read_bytes(p))
+        p
+        for p in dict.fromkeys([*candidates, *KUBERNETES.rglob("*")])
+        if marker.search(read_bytes(p))
     ]
-    active = paths[0] if flags and paths and paths[0] in used else None
+    active = paths[0] if flags and paths and paths[0] in candidates else None
     return [
         {
             "path": str(p),
@@ -159,21 +164,25 @@ def collect(request: dict[str, Any]) -> dict[str, Any]:
     for row in facts["files"]:
         row.pop("key", None)
         row["edited"] = "current" in row
-        if "content" not in row or "encryption" in row["path"]:
+        may_be_secret = "content" not in row or "encryption" in row["path"]
+        if may_be_secret:
             row["content"], row["current"] = "", ""
     return {"drift": facts}
+
+
+def _image_tags() -> list[str] | None:
+    """Return the tags of the node's images, or None if the runtime does not respond."""
+    if not command_output("pidof", "containerd", "crio"):
+        return None
+    listed = json.loads(command_output("crictl", "--timeout=20s", "images", "-o", "json") or "{}")
+    return [tag for image in listed["images"] for tag in image["repoTags"]] if listed else None
 
 
 def scan(image_files: list[str]) -> dict[str, Any]:
     """Return the report. `image_files` are the paths of the node image's files."""
     command_output("sh", "-c", WAIT_FOR_BOOT)
     roles, rows, units = read_records()
-    images = (
-        json.loads(command_output("crictl", "--timeout=20s", "images", "-o", "json") or "{}")
-        if command_output("pidof", "containerd", "crio")
-        else {}
-    )
-    tags = [tag for image in images["images"] for tag in image["repoTags"]] if images else None
+    tags = _image_tags()
     report = changes(rows, units, image_files)
     unedited = {row["path"] for row in rows} - {row["path"] for row in report["files"]}
     return report | {

@@ -1,4 +1,7 @@
-"""Collects a node's manifests, configuration files, certificates and free disk space."""
+"""Collects a node's manifests, configuration files, certificates and free disk space.
+
+A node has a *record* of its files in /var/lib/labtool if labtool deployed them.
+"""
 
 from __future__ import annotations
 
@@ -99,14 +102,14 @@ def _referenced_paths(text: str) -> set[str]:
     mounts, sources = (
         re.findall(rf"\b{key}: *[\"']?(/[^\s\"',}}]+)", text) for key in ("mountPath", "path")
     )
-    moved = {
-        os.path.normpath(source + path[len(mount.rstrip("/")) :])
-        for mount in set(mounts) - set(sources)
-        for source in set(sources) - set(mounts)
-        for path in paths
-        if path.startswith(mount.rstrip("/"))
-    }
-    return {os.path.normpath(path) for path in paths} | moved
+    # Without a YAML parser, it is unknown which mount belongs to which volume, so try every pair.
+    on_node: set[str] = set()
+    for mount in set(mounts) - set(sources):
+        prefix = mount.rstrip("/")
+        suffixes = [path[len(prefix) :] for path in paths if path.startswith(prefix)]
+        for source in set(sources) - set(mounts):
+            on_node.update(source + suffix for suffix in suffixes)
+    return {os.path.normpath(path) for path in paths | on_node}
 
 
 def _path_type(path: Path) -> str:

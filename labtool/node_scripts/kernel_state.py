@@ -156,6 +156,7 @@ def active_units() -> dict[str, str]:
     """Return the state of each unit that can run a program, unless it is inactive."""
     kinds = "--type=service,socket,timer,path,automount"
     listing = command_output("systemctl", "list-units", "--plain", "--no-legend", "--full", kinds)
+    # The columns are UNIT, LOAD, ACTIVE, SUB and DESCRIPTION.
     return {row[0]: row[2] for row in map(str.split, listing.splitlines())}
 
 
@@ -213,11 +214,11 @@ def firewall_facts(ruleset: str) -> Iterator[str]:
         if line.startswith("table "):
             table, section, position = line.rstrip(" {"), "", 0
             yield f"firewall {table}"
-        elif re.match(r"\t\w.*\{$", line):
+        elif re.match(r"\t\w.*\{$", line):  # the start of a chain, set or map
             section, position = line.strip("\t {"), 0
             if not _SERVICE_CHAIN.search(section):
                 yield f"firewall {table} {section}"
-        elif "set affinity-" not in section:
+        elif "set affinity-" not in section:  # those sets change with traffic
             # kube-proxy writes its rules and set elements in a random order.
             if not DERIVED_RULES.search(f"{table} {section}"):
                 position += 1
@@ -250,7 +251,8 @@ def _anonymous(lines: Iterable[str], pod_cidr: str) -> list[str]:
 
 def image_facts() -> list[str]:
     """Describe the name, digest and labels of each image."""
-    return [f"image {row[0]} {row[2]} {row[-1]}" for row in _table(*CTR, "images", "list")]
+    rows = _table(*CTR, "images", "list")  # REF TYPE DIGEST SIZE PLATFORMS LABELS
+    return [f"image {row[0]} {row[2]} {row[-1]}" for row in rows]
 
 
 def runtime_facts() -> list[str]:
@@ -273,6 +275,7 @@ def etcd_facts() -> list[str]:
     """Describe etcd's data files. It would keep running if they were deleted or replaced."""
     member = "/var/lib/etcd/member"
     paths = [*glob.glob(f"{member}/snap/db"), *sorted(glob.glob(f"{member}/wal/*.wal"))[:1]]
+    # The first two fields of a status are the mode and the inode.
     return [f"etcd file {path} {os.stat(path)[:2]} {os.stat(path).st_uid}" for path in paths]
 
 

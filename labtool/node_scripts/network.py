@@ -46,9 +46,10 @@ def _request(host: str, port: int, timeout: float) -> str:
 def _query(server: tuple[str, int], name: str, timeout: float) -> str:
     """Return why a DNS query fails, or "" if it succeeds (RFC 1035, section 4.1)."""
     try:
-        code = dns_query(server, name, _A_RECORD, timeout)[0][3] & 0x0F
+        reply, _ = dns_query(server, name, _A_RECORD, timeout)
     except OSError as error:
         return error.strerror or "timed out"
+    code = reply[3] & 0x0F
     return _RESPONSE_CODES.get(code, f"response code {code}")
 
 
@@ -128,12 +129,15 @@ def _nftables_drops(family: str, table: str) -> Iterator[dict[str, Any]]:
 
 def _stale_addresses(timeout: float) -> dict[str, int] | None:
     """Count the reservations of the host-local plugin whose pod sandbox does not exist."""
+    # A reservation is a file that is named after an address, and starts with a sandbox's ID.
     owners = {
         path: read_text(str(path)).split()[:1]
         for path in _RESERVATIONS.glob("*/*")
         if re.fullmatch(r"[\da-f]*[.:][\da-f.:]+", path.name)
     }
-    sandboxes = owners and set(command_output("crictl", "pods", "-q", timeout=timeout).split())
+    if not owners:
+        return None
+    sandboxes = set(command_output("crictl", "pods", "-q", timeout=timeout).split())
     if not sandboxes:
         return None
     stale = [str(path.parent) for path, owner in owners.items() if sandboxes.isdisjoint(owner)]
@@ -154,7 +158,7 @@ def send_requests(request: dict[str, Any]) -> dict[str, Any]:
         *(partial(_query, (q["host"], 53), q["name"], timeout) for q in request["resolve"]),
         *(partial(_connect, gateway, tunnel["port"], timeout) for gateway in gateways),
     ]
-    errors = iter(concurrently(tests))
+    errors = iter(concurrently(tests))  # consumed below in the order of `tests`
     return {
         "routes": routes,
         "connections": [{**target, "error": next(errors)} for target in request["connect"]],

@@ -195,6 +195,7 @@ class NodeAgent:
                 owner = owners.pop(row[_INODE], None)
                 if owner and row[_STATE] == _ESTABLISHED and _local_port(row) not in listening:
                     connections.append(_tcp_connection(owner, row, api_service))
+        # The TCP sockets were removed from `owners`, so that they do not invalidate the cache.
         for path, server, client in _unix_peers(frozenset(owners)):
             if server in owners and client in owners and owners[server] != owners[client]:
                 connections.append({"pid": owners[client], "server": owners[server], "path": path})
@@ -236,6 +237,7 @@ class NodeAgent:
 
     def watch_etcd(self) -> int:
         """Start recording when the local member reports writes; return the current revision."""
+        # "0" follows "/" in ASCII, so this range has all keys below /registry/.
         key, end = (base64.b64encode(text).decode() for text in (b"/registry/", b"/registry0"))
         request = {"create_request": {"key": key, "range_end": end, "filters": ["NODELETE"]}}
         connection = self._connect_etcd()
@@ -331,6 +333,7 @@ class NodeAgent:
         return http.client.HTTPSConnection(address, context=context)
 
     def _query_etcd(self, path: str) -> Any:
+        """Return the response, or None. After a connection fails, the next call reconnects."""
         try:
             self._etcd = self._etcd or self._connect_etcd()
             self._etcd.request("POST", f"/v3/{path}", b"{}")

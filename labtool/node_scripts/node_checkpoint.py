@@ -2,6 +2,9 @@
 
 The checkpoint stays on the node, and labtool keeps only its digest. Pods are identified by the UID
 that the container runtime knows.
+
+A checkpoint has three main parts: `files` describes each file, `facts` has a line of text for each
+unit, mount, route and so on, and `states` has a digest of the processes of each service and pod.
 """
 
 from __future__ import annotations
@@ -183,13 +186,15 @@ class Checkpoint:
             *known,
         ]
         cgroups = "".join(map(read_text, glob.glob("/proc/[0-9]*/cgroup")))
-        result = {"differences": differences, "containers": [*{*re.findall(r"\w{64}", cgroups)}]}
+        container_ids = set(re.findall(r"\w{64}", cgroups))
+        result = {"differences": differences, "containers": list(container_ids)}
         if differences:
             return result
         manifest = self.saved["files"]
         for path in compare(manifest, files).touched:
             if is_unchanged(manifest, path, files[path]):
-                manifest[path] = (files[path].st_ctime_ns, *manifest[path][1:])
+                _, mtime, description, offset = manifest[path]
+                manifest[path] = (files[path].st_ctime_ns, mtime, description, offset)
         return {**result, "digest": self._write()}
 
     def scan(self) -> Scan:
@@ -214,6 +219,7 @@ class Checkpoint:
         parts: dict[str, list[str]] = {"systemd": [settings_of(processes[1])]}
         for process in daemons(processes):
             parts.setdefault(process.unit, []).append(settings_of(process))
+        # The systemd cgroup driver writes the hyphens of a UID as underscores.
         limits = [limit.replace("_", "-") for limit in cgroup_limits()]
         for uid in (uid for uid, pod in self.pods.items() if pod["is_system"]):
             members = [process for process in processes.values() if process.pod == uid]
@@ -249,8 +255,9 @@ class Checkpoint:
         digests: dict[str, Any] = defaultdict(hashlib.sha256)
         for path, (_, mtime, description, _) in sorted(self.saved["files"].items()):
             if not (_NOT_LASTING.match(path) or is_within(path, NOT_COMPARED)):
+                without_link_count = description[:6]
                 # A load keeps the mtime, in seconds, of a file whose content was not read.
-                text = re.sub(r"ctime \d+", str(mtime // 10**9), repr((path, description[:6])))
+                text = re.sub(r"ctime \d+", str(mtime // 10**9), repr((path, without_link_count)))
                 within = directory.match(path)
                 counted_as = within[0] if within else path
                 digests[counted_as].update(text.encode())
@@ -258,7 +265,8 @@ class Checkpoint:
 
     def _facts(self) -> Counter[str]:
         """Describe the node, and keep its network for a reset to restore."""
-        cidr, self.saved["network"] = self.saved["pod_cidr"], read_network()
+        cidr = self.saved["pod_cidr"]
+        self.saved["network"] = read_network()
         readers = [
             etcd_facts,
             lambda: memory_facts(cidr, self.saved["network"]) + address_facts(cidr),

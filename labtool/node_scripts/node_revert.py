@@ -2,6 +2,9 @@
 
 No table says which file a service reads. A service that still has its recorded processes cannot
 have started with other settings, and every other one is restarted once the files are restored.
+
+A checkpoint (`self.saved`) records the node's files, units, pods and network. Pods are identified
+by UID. A change that cannot be undone raises `IrreversibleError`, and needs a full load.
 """
 
 from __future__ import annotations
@@ -91,7 +94,7 @@ class _Reverter(Checkpoint):
         paused = [*terminals, *(p.pid for p in kubelets)]
         try:
             _signal(paused, signal.SIGSTOP)
-            _signal(terminals, signal.SIGUSR1)
+            _signal(terminals, signal.SIGUSR1)  # each starts a new shell when it continues
             added = [name for name in units if name not in self.saved["units"]]
             self._stop([*added, *(services & units.keys())], pods)
             paths = self._restore_files(pods)
@@ -186,9 +189,11 @@ class _Reverter(Checkpoint):
         Raises:
             IrreversibleError: an image has one.
         """
+        # The pod that owns each directory, or "" for a layer of an image.
         owners = dict.fromkeys(self.saved["layers"], "")
         for p in processes.values():
-            if p.pid == p.session and self.pods.get(p.pod, {}).get("is_system"):
+            is_main_process = p.pid == p.session
+            if is_main_process and self.pods.get(p.pod, {}).get("is_system"):
                 layers = [m.upper for m in read_mounts(str(p.pid)) if m.point == "/"]
                 mounts = [f"/proc/{p.pid}/root/{path}" for path in _CONTAINER_MOUNTS]
                 owners.update(dict.fromkeys([*layers, *mounts], p.pod))
@@ -220,26 +225,34 @@ class _Reverter(Checkpoint):
             command_output("systemctl", "stop", *units)
 
     def _restore_files(self, pods: set[str]) -> list[str]:
-        """Restore mounts and files, and return their paths. Stop and add to `pods` their users."""
+        """Restore mounts and files, and return the paths that had changed.
+
+        Pods that use those paths are first stopped, and added to `pods`. They can write until they
+        stop, so the scan repeats until it finds no further pod.
+        """
         self._unmount_added()
         while True:
             files = self.scan()
             changes = self._restorable(compare(self.saved["files"], files))
-            used = changes.select(lambda path: not is_within(path, NOT_COMPARED))
-            edited = [p for p in used.touched if not stat.S_ISDIR(files[p].st_mode)] + used.missing
-            users = {
-                uid
-                for uid in self.pods.keys() - pods
-                if any(is_within(path, self.pods[uid]["paths"]) for path in edited)
-                or any(is_within(path, self.volumes(uid)) for path in (*edited, *used.added))
-            }
+            # Changed logs and caches are restored too, but need no restart.
+            relevant = changes.select(lambda path: not is_within(path, NOT_COMPARED))
+            edited = [path for path in relevant.touched if not stat.S_ISDIR(files[path].st_mode)]
+            edited += relevant.missing
+            running = self.pods.keys() - pods
+            users = {uid for uid in running if self._is_affected(uid, edited, relevant.added)}
             if not users:
                 break
             pods |= users
             self._stop((), pods)
         with open(f"{self.directory}/contents", "rb") as contents:
             restore(self.saved["files"], files, changes, contents)
-        return [*used.added, *edited]
+        return [*relevant.added, *edited]
+
+    def _is_affected(self, uid: str, edited: list[str], added: list[str]) -> bool:
+        """Return whether a pod mounts an edited file, or has any change in a writable volume."""
+        if any(is_within(path, self.pods[uid]["paths"]) for path in edited):
+            return True
+        return any(is_within(path, self.volumes(uid)) for path in (*edited, *added))
 
     def _restore_network(self, pods: set[str], processes: dict[int, Process]) -> None:
         """Restore the sysctls and the firewall."""

@@ -54,13 +54,7 @@ def serve(queues: dict[str, list[float]]) -> None:
     """Apply a Shape to each netfilter queue until the process is stopped."""
     shapes = {int(queue): Shape(*values) for queue, values in queues.items()}
     seed = _RANDOM.random()
-    sock = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, _NETLINK_NETFILTER)
-    for option in (socket.SO_RCVBUF, _SO_RCVBUFFORCE):
-        with suppress(PermissionError):
-            sock.setsockopt(socket.SOL_SOCKET, option, 16 * 1024**2)
-    for queue in shapes:
-        for attribute in _SETUP:
-            sock.send(_message(_CONFIG, queue, *attribute))
+    sock = _bind(list(shapes))
     # A heap of (due time, queue, packet ID). The kernel holds each packet until it gets a verdict.
     waiting: list[tuple[float, int, int]] = []
     while True:
@@ -78,6 +72,18 @@ def serve(queues: dict[str, list[float]]) -> None:
             verdict = _DROP if shapes[queue].drops() else _ACCEPT
             # Attribute 2 is NFQA_VERDICT_HDR.
             sock.send(_message(_VERDICT, queue, 2, struct.pack(">II", verdict, packet)))
+
+
+def _bind(queues: list[int]) -> socket.socket:
+    """Open a netlink socket that receives the packets of these queues."""
+    sock = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, _NETLINK_NETFILTER)
+    for option in (socket.SO_RCVBUF, _SO_RCVBUFFORCE):  # the second can exceed the system's limit
+        with suppress(PermissionError):
+            sock.setsockopt(socket.SOL_SOCKET, option, 16 * 1024**2)
+    for queue in queues:
+        for attribute in _SETUP:
+            sock.send(_message(_CONFIG, queue, *attribute))
+    return sock
 
 
 def _message(kind: int, queue: int, attribute: int, value: bytes) -> bytes:

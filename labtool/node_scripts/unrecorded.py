@@ -1,4 +1,4 @@
-"""Collects the facts that replace labtool's record on a node that kubeadm set up."""
+"""Collects the settings of a node that kubeadm set up, whose files labtool has no record of."""
 
 from __future__ import annotations
 
@@ -41,14 +41,18 @@ def _keys(process: dict[str, Any]) -> dict[str, list[str]]:
 
 def encryption_keys(config: str) -> dict[str, list[str]]:
     """Return the first key of each provider list in an EncryptionConfiguration, and all keys."""
-    lists = [
-        [name or hashlib.sha256(key.encode()).hexdigest()[:8] for name, key in _PROVIDER.findall(p)]
-        for p in re.sub(r"#.*", "", config).split("providers")[1:]
-    ] or [["identity"]]
+    _, *sections = re.sub(r"#.*", "", config).split("providers")
+    lists = [_key_names(section) for section in sections] or [["identity"]]
     return {
         "encrypts": [key for keys in lists for key in keys[:1]],
         "decrypts": [key for keys in lists for key in keys],
     }
+
+
+def _key_names(providers: str) -> list[str]:
+    """Return a digest of each key, or the name of a provider that has none."""
+    matches = _PROVIDER.findall(providers)
+    return [name or hashlib.sha256(key.encode()).hexdigest()[:8] for name, key in matches]
 
 
 def _kubelet_error(request: dict[str, Any]) -> str:

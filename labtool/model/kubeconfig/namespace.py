@@ -36,6 +36,7 @@ def search_path(lab_kubeconfig: Path, context: str, warn: Warn) -> str:
     fields = _context_fields(lab_kubeconfig, context) or {}
     if namespace == fields.get("namespace", ""):
         return str(lab_kubeconfig)
+    # The first file that has a context wins, so a file with only that context overrides it.
     entry = {"name": context, "context": fields | {"namespace": namespace}}
     content = json.dumps({"apiVersion": "v1", "kind": "Config", "contexts": [entry]}).encode()
     overlay = lab_kubeconfig.parent.with_name("namespace.conf")
@@ -47,21 +48,22 @@ def search_path(lab_kubeconfig: Path, context: str, warn: Warn) -> str:
 @contextmanager
 def editable(lab_kubeconfig: Path, context: str, warn: Warn) -> Iterator[None]:
     """Put the namespace in the lab's kubeconfig for `kubectl config`, then move it back."""
-    owner, before = _configured(lab_kubeconfig, context, warn)
+    owner, effective = _configured(lab_kubeconfig, context, warn)
     if owner.resolve() == lab_kubeconfig.resolve():
         yield
         return
-    original = _namespace_in(lab_kubeconfig, context)
-    if original != before:
-        user_config.set_namespace(lab_kubeconfig, context, before)
+    in_lab_file = _namespace_in(lab_kubeconfig, context)
+    if in_lab_file != effective:
+        user_config.set_namespace(lab_kubeconfig, context, effective)
     try:
         yield
     finally:
-        after = _namespace_in(lab_kubeconfig, context)
-        changed = after is not None and after != before
-        user_config.set_namespace(lab_kubeconfig, context, "" if changed else original or "")
-        if changed:
-            user_config.set_namespace(owner, context, after or "")
+        edited = _namespace_in(lab_kubeconfig, context)
+        if edited is None or edited == effective:
+            user_config.set_namespace(lab_kubeconfig, context, in_lab_file or "")
+        else:
+            user_config.set_namespace(lab_kubeconfig, context, "")
+            user_config.set_namespace(owner, context, edited)
 
 
 def _configured(lab_kubeconfig: Path, context: str, warn: Warn) -> tuple[Path, str]:

@@ -209,14 +209,14 @@ def _remove_entries(document: Document, name: str) -> None:
 
 def _set_entries(document: Document, lab: Document, name: str) -> None:
     """Set a lab's cluster, user and context, keeping any fields that the user added."""
-    for section, body in _BODY_KEYS.items():
-        values = lab.fields(section, name, body)
+    for section, body_key in _BODY_KEYS.items():
+        values = lab.fields(section, name, body_key)
         if values is None:
             raise LabtoolError(f"the lab's kubeconfig has no {section}", next_step="labtool create")
-        existing = document.fields(section, name, body) or {}
+        existing = document.fields(section, name, body_key) or {}
         if "namespace" in existing or not values.get("namespace"):
             values.pop("namespace", None)
-        document.put(section, name, body, values)
+        document.put(section, name, body_key, values)
 
 
 def _default_path() -> Path:
@@ -227,6 +227,7 @@ def _active_files() -> tuple[list[Path], list[Path]]:
     """Return the active kubeconfigs as two lists: the user's files and labs' files."""
     lab_files = [p for p in kubectl_files() if _is_lab_kubeconfig(p)]
     user_files = [p for p in kubectl_files() if p not in lab_files]
+    # If KUBECONFIG lists only labs, use the default file, unless that links to a lab too.
     if not user_files:
         if not _is_lab_kubeconfig(_default_path()):
             user_files.append(_default_path())
@@ -302,19 +303,20 @@ def _edit_files(files: Iterable[Path], context: str) -> Iterator[dict[Path, Docu
         originals = {path: _read(path) for path in files}
         documents = {path: _parse(path, file.text) for path, file in originals.items()}
         original_texts = {path: document.text for path, document in documents.items()}
-        unrelated_content = {
-            path: d.content_except(context, CURRENT_CONTEXT) for path, d in documents.items()
-        }
+        unrelated = _unrelated_content(documents, context)
         message = f"cannot safely update {', '.join(map(str, files))}; nothing was changed"
         with _report_as(message, yaml.YAMLError, ValueError):
             yield documents
-            if unrelated_content != {
-                path: d.content_except(context, CURRENT_CONTEXT) for path, d in documents.items()
-            }:
+            # Through a YAML alias, editing the lab's entries can change others.
+            if _unrelated_content(documents, context) != unrelated:
                 raise ValueError("other entries depend on the lab's entries")
         for path, document in documents.items():
             if document.text != original_texts[path]:
                 _write(path, originals[path].encode(document.text))
+
+
+def _unrelated_content(documents: dict[Path, Document], context: str) -> dict[Path, object]:
+    return {path: d.content_except(context, CURRENT_CONTEXT) for path, d in documents.items()}
 
 
 @contextmanager

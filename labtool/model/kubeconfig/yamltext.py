@@ -1,6 +1,14 @@
 """Edits individual entries of a YAML file as text, preserving all other bytes.
 
-The parser only supplies positions. JSON is handled as flow-style YAML.
+The parser only supplies the offsets of each node. An edit replaces the text between two offsets,
+and parses the result again. JSON is handled as flow-style YAML.
+
+For example, `put(section="users", name="lab", body_key="user", values={"token": "new"})`:
+
+    users:  # mine             users:  # mine
+    - name: lab          ->    - name: lab
+      user:                      user:
+        token: old                 token: new
 
 `kubectl config` deletes all comments. ruamel.yaml 0.19 deletes the comments after a removed entry,
 keeps the first of two duplicate keys (kubectl uses the last), and rejects tabs between tokens.
@@ -82,6 +90,9 @@ class Document:
     root: MappingNode = field(init=False)
 
     def __post_init__(self) -> None:
+        self._parse()
+
+    def _parse(self) -> None:
         loader = _LOADER(self.text)
         root = loader.get_node() if loader.check_node() else None
         if not isinstance(root, MappingNode):
@@ -98,9 +109,9 @@ class Document:
         """Return the names of the entries in a list."""
         return [_text(item, "name") for item in self._items(section)]
 
-    def fields(self, section: str, name: str, body: str) -> dict[str, str] | None:
+    def fields(self, section: str, name: str, body_key: str) -> dict[str, str] | None:
         """Return the scalars in an entry's body, or None if the entry does not exist."""
-        mapping = _value(self._entry(section, name), body)
+        mapping = _value(self._entry(section, name), body_key)
         if not isinstance(mapping, MappingNode):
             return None
         scalars = ((k, v) for k, v in mapping.value if isinstance(v, ScalarNode))
@@ -108,19 +119,21 @@ class Document:
 
     def content_except(self, name: str, key: str) -> dict[str, Any]:
         """Return the document's content, excluding entries called `name` and the scalar `key`."""
-        pairs = [
-            (section.value, value) for section, value in self.root.value if section.value != key
-        ]
-        lists = {
-            section: value.value for section, value in pairs if isinstance(value, SequenceNode)
-        }
-        rest = {
-            section: _content(v) for section, v in pairs if section not in lists and v.tag != _NULL
-        }
+        content: dict[str, Any] = {}
+        lists: dict[str, list[Node]] = {}
+        for section, value in self.root.value:
+            if section.value == key:
+                continue
+            if isinstance(value, SequenceNode):
+                lists[section.value] = value.value
+            elif value.tag != _NULL:
+                content[section.value] = _content(value)
+        # An edit can create or empty a list, so an empty one must equal a missing one.
         for section, items in lists.items():
-            if others := [_content(item) for item in items if _text(item, "name") != name]:
-                rest[section] = others
-        return rest
+            content[section] = [_content(item) for item in items if _text(item, "name") != name]
+            if not content[section]:
+                del content[section]
+        return content
 
     # Editing
 
@@ -128,13 +141,13 @@ class Document:
         """Set a top-level scalar."""
         self._set(self.root, key, text)
 
-    def put(self, section: str, name: str, body: str, values: Mapping[str, str]) -> None:
+    def put(self, section: str, name: str, body_key: str, values: Mapping[str, str]) -> None:
         """Set scalars in an entry's body, appending the entry to its list if it is new."""
-        if self.fields(section, name, body) is None:
-            self.drop(section, name)
-            self._append(section, body, values, name)
+        if self.fields(section, name, body_key) is None:
+            self.drop(section, name)  # the entry may exist without a body
+            self._append(section, body_key, values, name)
         for key, text in values.items():
-            self._set(_value(self._entry(section, name), body), key, text)
+            self._set(_value(self._entry(section, name), body_key), key, text)
 
     def drop(self, section: str, name: str) -> None:
         """Remove all entries with this name from a list."""
@@ -142,6 +155,7 @@ class Document:
             key, items = self._list(section)
             start, end = self._span(items, names.index(name))
             if len(names) == 1 and not items.flow_style:
+                # Leave `users: []`, because a bare `users:` is null.
                 colon = self.text.index(":", key.end_mark.index) + 1
                 self._splice(colon, end, f" []{self.text[colon:start]}")
             else:
@@ -198,7 +212,7 @@ class Document:
 
     def _splice(self, start: int, end: int, new: str) -> None:
         self.text = self.text[:start] + new + self.text[end:]
-        self.__post_init__()
+        self._parse()
 
     def _insert(self, offset: int, lines: list[str], column: int) -> None:
         """Insert lines at the start of a line or at the end of the file, adding a missing EOL."""
@@ -249,11 +263,11 @@ class Document:
             new += line_break[0]
         self._splice(start, end, new)
 
-    def _append(self, section: str, body: str, values: Mapping[str, str], name: str) -> None:
+    def _append(self, section: str, body_key: str, values: Mapping[str, str], name: str) -> None:
         """Append an entry to a list, matching the list's block or flow style."""
         items = self._list(section)[1]
-        as_json = json.dumps({body: dict(values), "name": name})
-        lines = [f"- {body}:", *(f"    {k}: {_scalar(v)}" for k, v in values.items())]
+        as_json = json.dumps({body_key: dict(values), "name": name})
+        lines = [f"- {body_key}:", *(f"    {k}: {_scalar(v)}" for k, v in values.items())]
         lines.append(f"  name: {_scalar(name)}")
         if not items.value:
             self._start_list(section, f"[{as_json}]", lines)
@@ -267,11 +281,13 @@ class Document:
         """Write the first entry of a missing or empty list."""
         pair = _find_pair(self.root, section)
         column = self.root.start_mark.column
-        if pair and self.root.flow_style:
-            self._splice(pair[1].start_mark.index, pair[1].end_mark.index, as_json)
-        elif pair:
-            colon = self.text.index(":", pair[0].end_mark.index) + 1
-            self._splice(colon, pair[1].end_mark.index, "")
+        if pair and self.root.flow_style:  # {"users": []}
+            _, empty = pair
+            self._splice(empty.start_mark.index, empty.end_mark.index, as_json)
+        elif pair:  # `users: []` loses its value, and the entry starts on the next line
+            key, empty = pair
+            colon = self.text.index(":", key.end_mark.index) + 1
+            self._splice(colon, empty.end_mark.index, "")
             after = _BREAK.search(self.text, colon)
             self._insert(after.end() if after else len(self.text), lines, column)
         elif self.root.flow_style:

@@ -65,6 +65,8 @@ class Store:
             self._ensure_service_account_key()
             self.secrets = self._ensure_secrets()
 
+    # CAs and cluster-wide keys
+
     def authority(self, name: str) -> Pair:
         """Return a CA as it is installed on nodes: the trust bundle and its first CA's key."""
         base = self.directory / name
@@ -131,6 +133,8 @@ class Store:
             )
             write_private(path, content, durable=True)
 
+    # Leaf certificates
+
     def leaf(self, node: str, leaf: CertSpec) -> Pair:
         """Return the stored certificate if it matches its spec, and otherwise issue a new one."""
         stored = self.stored_leaf(node, leaf)
@@ -175,9 +179,9 @@ class Store:
         if not stored or not matches_spec(pair.certificate, leaf, ca):
             return False
         try:
-            new, old = (
-                Authority.load(candidate.certificate, candidate.key) for candidate in (pair, stored)
-            )
+            # `Authority` parses any certificate and key, not only those of a CA.
+            new = Authority.load(pair.certificate, pair.key)
+            old = Authority.load(stored.certificate, stored.key)
         except (ValueError, TypeError):
             return False
         later = new.certificate.not_valid_after_utc > old.certificate.not_valid_after_utc
@@ -214,6 +218,8 @@ class Store:
         ca = self.authority("ca").certificate
         return compose_kubeconfig(ca, server, user, leaf.common_name, context)
 
+    # CA rotation
+
     def set_rotation(self, rotation: Rotation | None) -> Store:
         """Start, advance or (with None) finish a CA rotation, and return the updated store."""
         state_file = self.directory / STATE_FILE
@@ -243,6 +249,8 @@ class Store:
             if path.read_bytes() != content:
                 write_private(path, content, durable=True)
         return old if self.rotation.stage is Stage.TRUST else new
+
+    # Generation on first use
 
     def _ensure_authority(self, name: str, common_name: str) -> Authority:
         crt = self.directory / f"{name}.crt"

@@ -18,7 +18,7 @@ from labtool.model.plan.components import (
 )
 from labtool.model.plan.etcd_urls import is_only_override
 from labtool.model.plan.listeners import configured, section_of
-from labtool.model.plan.node import Node
+from labtool.model.plan.node import CLIENT_PORT, PEER_PORT, Node
 from labtool.model.plan.topology import Topology
 from labtool.model.spec.node_settings import CONTROL_PLANE_TAINT
 
@@ -44,9 +44,12 @@ class DiscoveredTopology(Topology):
     @cached_property
     def etcd_members(self) -> tuple[Node, ...]:
         """The nodes of the main etcd cluster. An inventory may omit those of an external one."""
-        servers = [self.flags(node, "kube-apiserver") for node in self.masters]
+        api_server_flags = [self.flags(node, "kube-apiserver") for node in self.masters]
         hosts = (node for node in self.nodes if node.name in self.spec["etcd_members"])
-        return tuple(n for n in hosts if not is_only_override(self.etcd_endpoints(n), servers))
+        # A member that only --etcd-servers-overrides names is of another cluster, as for events.
+        return tuple(
+            n for n in hosts if not is_only_override(self.etcd_endpoints(n), api_server_flags)
+        )
 
     def default_taints(self, node: Node) -> tuple[str, ...]:
         """Return the taints that kubeadm sets."""
@@ -61,23 +64,36 @@ class DiscoveredTopology(Topology):
         )
 
     def _installed(self, node: Node) -> Iterator[Component]:
+        """Yield labtool's description of each component, adapted to what was discovered."""
         units = self.spec["units"][node.name]
         if node.role is Role.MASTER:
             yield from (named(name, node.role) for name in CONTROL_PLANE)
         if node.name in self.spec["etcd_members"]:
-            etcd = named("etcd", Role.ETCD if "etcd" in units else Role.MASTER)
-            if "listen-metrics-urls" in self.flags(node, "etcd"):
-                yield replace(etcd, health=etcd.health.replace(ETCD_READY, _ETCD_HEALTH))
-            else:
-                yield replace(etcd, health="", ports=etcd.ports[:2])
+            yield self._etcd(node, is_unit="etcd" in units)
         if "haproxy" in units:
             haproxy = named("haproxy", Role.LOAD_BALANCER)
-            port = replace(haproxy.ports[0], number=urlsplit(self.published_api).port or 443)
+            api_port, _statistics_port = haproxy.ports
+            port = replace(api_port, number=urlsplit(self.published_api).port or 443)
             yield replace(haproxy, ports=(port,), health="")
         if node.role in CLUSTER:
-            kubelet = named("kubelet", node.role)
-            yield replace(kubelet, calls=(*kubelet.calls, runtimes.CRI_DOCKERD.unit))
+            yield self._kubelet(node)
             yield replace(self.runtime(node.name).component, ports=())
             for name, where in self.spec["workloads"].items():
                 component = named(name, node.role)
+                # A workload lists its main port first. The others depend on its configuration.
                 yield replace(component, where=where, ports=component.ports[:1])
+
+    def _etcd(self, node: Node, *, is_unit: bool) -> Component:
+        """Return etcd, which has a health URL only if it has a metrics port."""
+        etcd = named("etcd", Role.ETCD if is_unit else Role.MASTER)
+        if "listen-metrics-urls" in self.flags(node, "etcd"):
+            return replace(etcd, health=etcd.health.replace(ETCD_READY, _ETCD_HEALTH))
+        ports = tuple(port for port in etcd.ports if port.number in {CLIENT_PORT, PEER_PORT})
+        return replace(etcd, health="", ports=ports)
+
+    def _kubelet(self, node: Node) -> Component:
+        """Return the kubelet. Unlike in a lab, it may connect to Docker."""
+        kubelet = named("kubelet", node.role)
+        if self.runtime(node.name) is runtimes.CRI_DOCKERD:
+            return replace(kubelet, calls=(*kubelet.calls, runtimes.CRI_DOCKERD.unit))
+        return kubelet

@@ -58,14 +58,16 @@ def _apply(port: Port, flags: Flags) -> Iterator[Port]:
     if urls := flags.get(_URL_FLAGS.get(port.number, "")):
         yield from _from_urls(port, urls)
         return
-    address, number = (flags.get(flag, "") for flag in _FLAGS.get(port.number, ("", "")))
+    address_flag, port_flag = _FLAGS.get(port.number, ("", ""))
+    address, number = flags.get(address_flag, ""), flags.get(port_flag, "")
     if number != "0":
         new_number = int(number) if number.isdecimal() else port.number
         yield _rebind(port, new_number, [address] if address else [])
 
 
 def _from_urls(port: Port, urls: str) -> Iterator[Port]:
-    hosts: dict[tuple[int, bool], list[str]] = {}
+    """Yield a port for each port number and scheme in a list of etcd's URLs."""
+    hosts: dict[tuple[int, bool], list[str]] = {}  # by port number and use of TLS
     for text in urls.split(","):
         try:
             url = urllib.parse.urlsplit(text.strip())

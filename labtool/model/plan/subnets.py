@@ -60,27 +60,33 @@ def choose(
 def _first_free_subnet(family: str, taken: list[tuple[str, str]]) -> str:
     """Return the first private subnet that overlaps nothing in `taken`."""
     pools, prefix = _POOLS[family]
-    overlapping = []
+    blockers = []  # for the error message
     for pool in pools:
         pending = [ipaddress.ip_network(pool)]
         while pending:  # bisect: a pool can have too many subnets to try each one
             block = pending.pop()
             if not _first_overlap(str(block), taken):
                 return str(next(block.subnets(new_prefix=prefix)))
-            covering = [
-                f"{label} {cidr}"
-                for label, cidrs in taken
-                for cidr in networks.parts(cidrs)
-                if networks.is_subnet(str(block), cidr)
-            ]
-            overlapping += covering
+            covering = _covering(str(block), taken)
+            blockers += covering
             if not covering and block.prefixlen < prefix:
-                pending += reversed(list(block.subnets()))
+                lower_half, upper_half = block.subnets()
+                pending += [upper_half, lower_half]
     raise PreflightError(
         f"no free /{prefix} is left for the nodes in any private address range",
-        cause=f"in use by {', '.join(dict.fromkeys(overlapping))}",
+        cause=f"in use by {', '.join(dict.fromkeys(blockers))}",
         next_step="remove one of these networks or routes, or set network.nodes to an unused CIDR",
     )
+
+
+def _covering(block: str, taken: list[tuple[str, str]]) -> list[str]:
+    """Return the label and CIDR of each network that contains the whole block."""
+    return [
+        f"{label} {cidr}"
+        for label, cidrs in taken
+        for cidr in networks.parts(cidrs)
+        if networks.is_subnet(block, cidr)
+    ]
 
 
 def _reject_shadowed_routes(spec: LabSpec, host: HostFacts) -> None:

@@ -100,6 +100,8 @@ class Topology:
     # False for a user's own cluster, which has no state directory and must not be changed.
     is_lab: ClassVar[bool] = True
 
+    # Groups of nodes
+
     @property
     def masters(self) -> tuple[Node, ...]:
         """The control-plane nodes. Cluster objects are applied from the first one."""
@@ -116,29 +118,31 @@ class Topology:
         return self._nodes_with_role(Role.ETCD)
 
     @property
-    def etcd_external(self) -> bool:
-        """Whether etcd runs on dedicated nodes instead of the control-plane nodes."""
-        return bool(self.etcd_nodes)
-
-    @property
-    def etcd_members(self) -> tuple[Node, ...]:
-        """The nodes that run etcd: the dedicated ones, or else the control-plane nodes."""
-        return self.etcd_nodes or self.masters
-
-    @property
     def balancers(self) -> tuple[Node, ...]:
         """The load balancer nodes. A lab created with one control-plane node has none."""
         return self._nodes_with_role(Role.LOAD_BALANCER)
 
     @property
-    def node_proxy(self) -> bool:
-        """Whether each Kubernetes node reaches the API through its own HAProxy."""
-        return self.endpoint == NODE_PROXY_ENDPOINT
+    def cluster_nodes(self) -> tuple[Node, ...]:
+        """The nodes that run a kubelet."""
+        return tuple(n for n in self.nodes if n.role in CLUSTER)
 
     @property
-    def api_proxies(self) -> tuple[Node, ...]:
-        """The nodes that run HAProxy."""
-        return self.cluster_nodes if self.node_proxy else self.balancers
+    def expected_nodes(self) -> tuple[Node, ...]:
+        """The nodes that labtool joins to the cluster. The user may not have joined the others."""
+        return self.cluster_nodes if self.creates_cluster else ()
+
+    @property
+    def vm_nodes(self) -> tuple[Node, ...]:
+        """The nodes that are virtual machines."""
+        return tuple(n for n in self.nodes if self.capabilities(n).virtual_hardware)
+
+    @property
+    def cri_o_nodes(self) -> tuple[Node, ...]:
+        """The nodes that run CRI-O."""
+        from labtool.model.plan.runtimes import CRI_O
+
+        return tuple(n for n in self.cluster_nodes if self.runtime(n.name) is CRI_O)
 
     @property
     def groups(self) -> dict[str, tuple[Node, ...]]:
@@ -152,57 +156,58 @@ class Topology:
             "bootstrap": self.masters[:1],
         }
 
-    @property
-    def cluster_nodes(self) -> tuple[Node, ...]:
-        """The nodes that run a kubelet."""
-        return tuple(n for n in self.nodes if n.role in CLUSTER)
+    def _nodes_with_role(self, role: Role) -> tuple[Node, ...]:
+        return tuple(n for n in self.nodes if n.role is role)
+
+    # Names
 
     @property
-    def patience(self) -> int:
-        """The multiplier for all timeouts that involve the lab's nodes."""
-        return int(self.spec.get("patience", 1))
+    def selector(self) -> str:
+        """The arguments that select this cluster in a command, such as `labtool status`."""
+        return self.name if self.is_lab else f"-i {shlex.quote(self.name)}"
+
+    @property
+    def context(self) -> str:
+        """The kubeconfig context's name."""
+        return f"labtool-{self.name}"
+
+    @property
+    def node_names(self) -> dict[str, str]:
+        """The custom node names, by default name. Some may belong to no current node."""
+        return dict(self.spec.get("node_names", {}))
+
+    def default_name(self, node: Node) -> str:
+        """Return the name that a node would have without `node_names`, such as `m1`."""
+        return node_names.default_of(self.node_names, node.name)
+
+    def node_name(self, name: str) -> str:
+        """Return a node's actual name, given that name, its container's name or its default name.
+
+        Any other text is returned unchanged.
+        """
+        matches = (n.name for n in self.nodes if name in {n.name, n.machine})
+        return next(matches, node_names.resolve(self.node_names, name))
+
+    def node(self, name: str) -> Node:
+        """Return the node with this name, in any form that `node_name` accepts.
+
+        Raises:
+            PreflightError: there is no such node. The error lists the available ones.
+        """
+        for node in self.nodes:
+            if node.name == self.node_name(name):
+                return node
+        available = ", ".join(n.name for n in self.nodes)
+        raise PreflightError(
+            f"lab {self.name} has no node {name!r}", cause=f"available nodes: {available}"
+        )
+
+    # The kind of lab, and what labtool can do with it
 
     @property
     def over_ssh(self) -> bool:
         """Whether the lab runs on existing hosts that are reached over SSH."""
         return bool(self.spec.get("provider") == "ssh")
-
-    @property
-    def vm(self) -> Vm:
-        """The `vm` section of lab.yaml."""
-        from labtool.model.spec.vm import Vm
-
-        return Vm.model_construct(**self.spec.get("vm", {}))
-
-    @property
-    def vm_nodes(self) -> tuple[Node, ...]:
-        """The nodes that are virtual machines."""
-        return tuple(n for n in self.nodes if self.capabilities(n).virtual_hardware)
-
-    def capabilities(self, node: Node) -> Capabilities:
-        """Return what labtool can do with a node."""
-        if self.over_ssh:
-            return capabilities.SSH_HOST
-        is_vm = "vm" in self.spec and self.vm.includes(node.role)
-        return capabilities.VIRTUAL_MACHINE if is_vm else capabilities.CONTAINER
-
-    def runtime(self, node: str) -> Runtime:
-        """Return the container runtime of the node with this name."""
-        from labtool.model.plan.runtimes import CONTAINERD, KNOWN
-
-        own = self.spec.get("nodes", {}).get(node, {}).get("runtime")
-        return KNOWN[own or self.spec.get("runtime", CONTAINERD.name)]
-
-    def flags(self, node: Node, component: str) -> dict[str, str]:
-        """Return the discovered flags of a component. A lab has none."""
-        return dict(self.spec.get("flags", {}).get(node.name, {}).get(component, {}))
-
-    @property
-    def cri_o_nodes(self) -> tuple[Node, ...]:
-        """The nodes that run CRI-O."""
-        from labtool.model.plan.runtimes import CRI_O
-
-        return tuple(n for n in self.cluster_nodes if self.runtime(n.name) is CRI_O)
 
     @property
     def blank(self) -> bool:
@@ -249,20 +254,12 @@ class Topology:
         """Whether `create` builds the cluster. Otherwise it may be incomplete, or not exist yet."""
         return not self.blank
 
-    @property
-    def expected_nodes(self) -> tuple[Node, ...]:
-        """The nodes that labtool joins to the cluster. The user may not have joined the others."""
-        return self.cluster_nodes if self.creates_cluster else ()
-
-    @property
-    def _unsupported(self) -> dict[Feature, tuple[str, str]]:
-        if self.blank:
-            kind = "blank"
-        elif self.stock:
-            kind = "stock"
-        else:
-            kind = self.spec.get("provider", "")
-        return capabilities.UNSUPPORTED.get(kind, {})
+    def capabilities(self, node: Node) -> Capabilities:
+        """Return what labtool can do with a node."""
+        if self.over_ssh:
+            return capabilities.SSH_HOST
+        is_vm = "vm" in self.spec and self.vm.includes(node.role)
+        return capabilities.VIRTUAL_MACHINE if is_vm else capabilities.CONTAINER
 
     def supports(self, feature: Feature) -> bool:
         """Return whether a feature works in this lab."""
@@ -275,9 +272,42 @@ class Topology:
             raise UsageError(what, next_step=next_step)
 
     @property
-    def reached_directly(self) -> bool:
-        """Whether this host can reach the nodes at their own addresses."""
-        return not (self.over_ssh and self.spec["ssh"]["api"])
+    def _unsupported(self) -> dict[Feature, tuple[str, str]]:
+        if self.blank:
+            kind = "blank"
+        elif self.stock:
+            kind = "stock"
+        else:
+            kind = self.spec.get("provider", "")
+        return capabilities.UNSUPPORTED.get(kind, {})
+
+    # Access to the API: nodes use `endpoint`, the user `published_api`, and labtool `api_server`
+
+    @property
+    def published_api(self) -> str:
+        """The API's URL for the user's clients on this host (see docs/labs/load-balancers.md)."""
+        if self.over_ssh:
+            first = f"{self.masters[0].url_host}:{API_PORT}" if self.node_proxy else self.endpoint
+            return f"https://{self.spec['ssh']['api'] or first}"
+        if self.virtual_address or self.blank:
+            return f"https://{self.endpoint}"
+        return f"https://127.0.0.1:{self.api_port}"
+
+    @property
+    def api_server(self) -> str:
+        """The API's URL for labtool itself. It is usually the same as `published_api`."""
+        # If Docker is in a VM, labtool runs in a container there, which lacks the published ports.
+        # In a stock lab, kubeadm's API server certificate is not valid for 127.0.0.1.
+        if self.stock or (in_controller() and not self.over_ssh):
+            return f"https://{self.endpoint}"
+        return self.published_api
+
+    @property
+    def api_servers(self) -> tuple[str, ...]:
+        """`api_server`, followed by its fallbacks if no load balancer provides failover."""
+        if self.node_proxy and self.reached_directly:
+            return tuple(f"https://{node.url_host}:{API_PORT}" for node in self.masters)
+        return (self.api_server,)
 
     @property
     def api_machine(self) -> Node | None:
@@ -287,120 +317,19 @@ class Topology:
         return self.balancers[0] if self.balancers else self.masters[0]
 
     @property
-    def api_server(self) -> str:
-        """The API's URL for this process. Ports may be published only outside the daemon's VM."""
-        # The controller is the container that runs labtool inside that VM.
-        # kubeadm's API server certificate is not valid for 127.0.0.1.
-        direct = self.stock or (in_controller() and not self.over_ssh)
-        return f"https://{self.endpoint}" if direct else self.published_api
+    def reached_directly(self) -> bool:
+        """Whether this host can reach the nodes at their own addresses."""
+        return not (self.over_ssh and self.spec["ssh"]["api"])
 
     @property
-    def api_servers(self) -> tuple[str, ...]:
-        """The URLs that this process can choose from. The first is `api_server`."""
-        if self.node_proxy and self.reached_directly:
-            return tuple(f"https://{node.url_host}:{API_PORT}" for node in self.masters)
-        return (self.api_server,)
+    def node_proxy(self) -> bool:
+        """Whether each Kubernetes node reaches the API through its own HAProxy."""
+        return self.endpoint == NODE_PROXY_ENDPOINT
 
     @property
-    def published_api(self) -> str:
-        """The API's URL for clients on this host (see docs/labs/load-balancers.md)."""
-        if self.over_ssh:
-            first = f"{self.masters[0].url_host}:{API_PORT}" if self.node_proxy else self.endpoint
-            return f"https://{self.spec['ssh']['api'] or first}"
-        direct = self.virtual_address or self.blank
-        address = self.endpoint if direct else f"127.0.0.1:{self.api_port}"
-        return f"https://{address}"
-
-    @property
-    def families(self) -> tuple[str, ...]:
-        """The lab's IP families, primary first."""
-        return networks.families(self.pod_cidr)
-
-    @property
-    def cni(self) -> PodNetwork:
-        """The lab's CNI plugin."""
-        from labtool.model.plan.cni import NETWORKS
-
-        return NETWORKS[self.spec["cni"]]
-
-    @property
-    def addons(self) -> tuple[AddOn, ...]:
-        """The installed add-ons. Labs created before add-ons existed have none."""
-        from labtool.model.plan.addons import ADD_ONS
-
-        return tuple(ADD_ONS[name] for name in self.spec.get("addons", ()))
-
-    @property
-    def addon_names(self) -> tuple[str, ...]:
-        """The names of the installed add-ons, including the user's own."""
-        return (*self.spec.get("addons", ()), *self.own_addons)
-
-    @property
-    def images(self) -> list[str]:
-        """The images to preload: those of lab.yaml, of the user's own add-ons and for exams."""
-        needed = (image for record in self.own_addons.values() for image in record["images"])
-        for_exams = EXAM_IMAGES if self.exam_images else ()
-        return list(dict.fromkeys((*self.spec.get("images", ()), *needed, *for_exams)))
-
-    @property
-    def lacks_exam_images(self) -> bool:
-        """Whether a pod of nginx or busybox needs a registry."""
-        return not set(EXAM_IMAGES).issubset(self.images)
-
-    @property
-    def registry(self) -> str:
-        """The registry add-on's name in image references, or "" if it is not installed."""
-        return f"localhost:{self.registry_port}" if self.registry_port else ""
-
-    @property
-    def host_names(self) -> tuple[str, ...]:
-        """The DNS names that resolve to `host_address` on nodes and in pods."""
-        return _HOST_NAMES if self.host_address else ()
-
-    @property
-    def ipvs_scheduler(self) -> str:
-        """The IPVS scheduler, or "" unless kube-proxy runs in ipvs mode."""
-        config = self.spec.get("kube_proxy_config", {})
-        return ipvs.scheduler(config) if self.spec.get("proxy_mode") == "ipvs" else ""
-
-    @property
-    def localhost_node_ports(self) -> bool:
-        """Whether nodes add 127.0.0.1 to kube-proxy's rules. iptables mode includes it already."""
-        nftables = self.spec["proxy_mode"] == "nftables"
-        return self.all_node_addresses and nftables and networks.IPV4 in self.families
-
-    @property
-    def service_addresses(self) -> tuple[str, ...]:
-        """The address pool for LoadBalancer Services in each IP family, as `first-last`.
-
-        Empty for SSH labs, because labtool cannot know which addresses in their network are free.
-        """
-        if self.over_ssh:
-            return ()
-        return tuple(map(networks.service_pool, networks.parts(self.subnet)))
-
-    @property
-    def pod_network(self) -> str:
-        """The name of the component that provides the pod network, or "" if there is none."""
-        return self.cni.component
-
-    @property
-    def has_pod_network(self) -> bool:
-        """Whether pods should have a network, even if labtool does not know the CNI plugin."""
-        return bool(self.pod_network)
-
-    @property
-    def policy_enforcer(self) -> str:
-        """The name of the component that enforces NetworkPolicies, or "" if none does."""
-        if self.cni.enforces_policies or not self.pod_network:
-            return self.pod_network
-        wanted = self.spec.get("network_policies", "none") != "none" and not self.blank
-        return "kube-network-policies" if wanted and self.versions.kube_network_policies else ""
-
-    @property
-    def loopback(self) -> str:
-        """The loopback address that node-local components listen on."""
-        return networks.LOOPBACK[self.families[0]]
+    def api_proxies(self) -> tuple[Node, ...]:
+        """The nodes that run HAProxy."""
+        return self.cluster_nodes if self.node_proxy else self.balancers
 
     @property
     def proxy_statistics(self) -> str:
@@ -409,19 +338,26 @@ class Topology:
 
         return f"http://{networks.in_url(self.loopback)}:{STATS_PORT}/stats;csv"
 
-    def health(self, component: Component, node: Node) -> str:
-        """Return the health URL of a component on a node."""
-        return component.health.format(
-            address=node.url_host, loopback=networks.in_url(self.loopback)
-        )
+    # etcd
+
+    @property
+    def etcd_external(self) -> bool:
+        """Whether etcd runs on dedicated nodes instead of the control-plane nodes."""
+        return bool(self.etcd_nodes)
+
+    @property
+    def etcd_members(self) -> tuple[Node, ...]:
+        """The nodes that run etcd: the dedicated ones, or else the control-plane nodes."""
+        return self.etcd_nodes or self.masters
 
     def etcd_endpoints(self, node: Node) -> set[Endpoint]:
         """Return the hosts and ports at which other nodes may reach a node's etcd member."""
         flags = self.flags(node, "etcd")
-        urls = flags.get("advertise-client-urls", ""), flags.get("listen-client-urls", "")
-        ports = {port for _, port in endpoints(*urls)} or {str(CLIENT_PORT)}
+        advertised = flags.get("advertise-client-urls", "")
+        listening = flags.get("listen-client-urls", "")
+        ports = {port for _, port in endpoints(advertised, listening)} or {str(CLIENT_PORT)}
         own = {(host, port) for host in (node.name, *node.addresses) for port in ports}
-        return own | remote_endpoints(urls[0])
+        return own | remote_endpoints(advertised)
 
     def etcd_client(self, node: Node) -> tuple[str, str, str]:
         """Return the URL, certificate and key with which a node queries its own etcd member."""
@@ -453,50 +389,153 @@ class Topology:
         """Every etcd member's URL. Some older labs use all of them until their next `create`."""
         return tuple(client_url(member) for member in self.etcd_members)
 
+    # Networking
+
+    @property
+    def families(self) -> tuple[str, ...]:
+        """The lab's IP families, primary first."""
+        return networks.families(self.pod_cidr)
+
+    @property
+    def loopback(self) -> str:
+        """The loopback address that node-local components listen on."""
+        return networks.LOOPBACK[self.families[0]]
+
+    @property
+    def cni(self) -> PodNetwork:
+        """The lab's CNI plugin."""
+        from labtool.model.plan.cni import NETWORKS
+
+        return NETWORKS[self.spec["cni"]]
+
+    @property
+    def pod_network(self) -> str:
+        """The name of the component that provides the pod network, or "" if there is none."""
+        return self.cni.component
+
+    @property
+    def has_pod_network(self) -> bool:
+        """Whether pods should have a network, even if labtool does not know the CNI plugin."""
+        return bool(self.pod_network)
+
+    @property
+    def policy_enforcer(self) -> str:
+        """The name of the component that enforces NetworkPolicies, or "" if none does."""
+        if self.cni.enforces_policies or not self.pod_network:
+            return self.pod_network
+        wanted = self.spec.get("network_policies", "none") != "none" and not self.blank
+        return "kube-network-policies" if wanted and self.versions.kube_network_policies else ""
+
+    @property
+    def host_names(self) -> tuple[str, ...]:
+        """The DNS names that resolve to `host_address` on nodes and in pods."""
+        return _HOST_NAMES if self.host_address else ()
+
+    @property
+    def ipvs_scheduler(self) -> str:
+        """The IPVS scheduler, or "" unless kube-proxy runs in ipvs mode."""
+        config = self.spec.get("kube_proxy_config", {})
+        return ipvs.scheduler(config) if self.spec.get("proxy_mode") == "ipvs" else ""
+
+    @property
+    def localhost_node_ports(self) -> bool:
+        """Whether nodes add 127.0.0.1 to kube-proxy's rules. iptables mode includes it already."""
+        nftables = self.spec["proxy_mode"] == "nftables"
+        return self.all_node_addresses and nftables and networks.IPV4 in self.families
+
+    @property
+    def service_addresses(self) -> tuple[str, ...]:
+        """The address pool for LoadBalancer Services in each IP family, as `first-last`.
+
+        Empty for SSH labs, because labtool cannot know which addresses in their network are free.
+        """
+        if self.over_ssh:
+            return ()
+        return tuple(map(networks.service_pool, networks.parts(self.subnet)))
+
+    @property
+    def published_ports(self) -> list[dict[str, Any]]:
+        """The `ports` of lab.yaml, each with its node."""
+        default = self.node_name("w1" if "worker" in self.spec["topology"] else "m1")
+        return [{**port, "node": port["node"] or default} for port in self.spec.get("ports", ())]
+
+    # Add-ons and images
+
+    @property
+    def addons(self) -> tuple[AddOn, ...]:
+        """The installed add-ons. Labs created before add-ons existed have none."""
+        from labtool.model.plan.addons import ADD_ONS
+
+        return tuple(ADD_ONS[name] for name in self.spec.get("addons", ()))
+
+    @property
+    def addon_names(self) -> tuple[str, ...]:
+        """The names of the installed add-ons, including the user's own."""
+        return (*self.spec.get("addons", ()), *self.own_addons)
+
+    @property
+    def images(self) -> list[str]:
+        """The images to preload: those of lab.yaml, of the user's own add-ons and for exams."""
+        needed = (image for record in self.own_addons.values() for image in record["images"])
+        for_exams = EXAM_IMAGES if self.exam_images else ()
+        return list(dict.fromkeys((*self.spec.get("images", ()), *needed, *for_exams)))
+
+    @property
+    def lacks_exam_images(self) -> bool:
+        """Whether a pod of nginx or busybox needs a registry."""
+        return not set(EXAM_IMAGES).issubset(self.images)
+
+    @property
+    def registry(self) -> str:
+        """The registry add-on's name in image references, or "" if it is not installed."""
+        return f"localhost:{self.registry_port}" if self.registry_port else ""
+
+    # Settings and components of nodes
+
+    @property
+    def patience(self) -> int:
+        """The multiplier for all timeouts that involve the lab's nodes."""
+        return int(self.spec.get("patience", 1))
+
+    @property
+    def vm(self) -> Vm:
+        """The `vm` section of lab.yaml."""
+        from labtool.model.spec.vm import Vm
+
+        return Vm.model_construct(**self.spec.get("vm", {}))
+
+    def runtime(self, node: str) -> Runtime:
+        """Return the container runtime of the node with this name."""
+        from labtool.model.plan.runtimes import CONTAINERD, KNOWN
+
+        own = self.spec.get("nodes", {}).get(node, {}).get("runtime")
+        return KNOWN[own or self.spec.get("runtime", CONTAINERD.name)]
+
     @property
     def cgroup_driver(self) -> str:
         """The driver for the kubelet and runc. In a container, `systemd` requires cgroup v2."""
         return "systemd" if self.cgroup_version == 2 else "cgroupfs"  # noqa: PLR2004
 
-    @property
-    def selector(self) -> str:
-        """The arguments that select this cluster in a command, such as `labtool status`."""
-        return self.name if self.is_lab else f"-i {shlex.quote(self.name)}"
+    def mounts(self, node: Node) -> list[dict[str, Any]]:
+        """Return the `mounts` of lab.yaml that apply to a node."""
+        mounts = self.spec.get("mounts", ()) if node.role in CLUSTER else ()
+        return [mount for mount in mounts if not mount["nodes"] or node.name in mount["nodes"]]
 
-    @property
-    def context(self) -> str:
-        """The kubeconfig context's name."""
-        return f"labtool-{self.name}"
+    def default_taints(self, node: Node) -> tuple[str, ...]:
+        """Return the taints of a node for which lab.yaml lists none."""
+        from labtool.model.spec.node_settings import CONTROL_PLANE_TAINT
 
-    @property
-    def node_names(self) -> dict[str, str]:
-        """The custom node names, by default name. Some may belong to no current node."""
-        return dict(self.spec.get("node_names", {}))
+        dedicated = node.role is Role.MASTER and self.workers and not node.schedulable
+        return (CONTROL_PLANE_TAINT,) if dedicated else ()
 
-    def default_name(self, node: Node) -> str:
-        """Return the name that a node would have without `node_names`, such as `m1`."""
-        return node_names.default_of(self.node_names, node.name)
+    def flags(self, node: Node, component: str) -> dict[str, str]:
+        """Return the discovered flags of a component. A lab has none."""
+        return dict(self.spec.get("flags", {}).get(node.name, {}).get(component, {}))
 
-    def node_name(self, name: str) -> str:
-        """Return a node's actual name, given that name, its container's name or its default name.
-
-        Any other text is returned unchanged.
-        """
-        matches = (n.name for n in self.nodes if name in {n.name, n.machine})
-        return next(matches, node_names.resolve(self.node_names, name))
-
-    def node(self, name: str) -> Node:
-        """Return the node with this name, in any form that `node_name` accepts.
-
-        Raises:
-            PreflightError: there is no such node. The error lists the available ones.
-        """
-        for node in self.nodes:
-            if node.name == self.node_name(name):
-                return node
-        available = ", ".join(n.name for n in self.nodes)
-        raise PreflightError(
-            f"lab {self.name} has no node {name!r}", cause=f"available nodes: {available}"
+    def health(self, component: Component, node: Node) -> str:
+        """Return the health URL of a component on a node."""
+        return component.health.format(
+            address=node.url_host, loopback=networks.in_url(self.loopback)
         )
 
     def components(self, node: Node) -> tuple[Component, ...]:
@@ -538,26 +577,7 @@ class Topology:
         }
         return disabled | {name for name, runs in optional.items() if not runs}
 
-    @property
-    def published_ports(self) -> list[dict[str, Any]]:
-        """The `ports` of lab.yaml, each with its node."""
-        default = self.node_name("w1" if "worker" in self.spec["topology"] else "m1")
-        return [{**port, "node": port["node"] or default} for port in self.spec.get("ports", ())]
-
-    def mounts(self, node: Node) -> list[dict[str, Any]]:
-        """Return the `mounts` of lab.yaml that apply to a node."""
-        mounts = self.spec.get("mounts", ()) if node.role in CLUSTER else ()
-        return [mount for mount in mounts if not mount["nodes"] or node.name in mount["nodes"]]
-
-    def default_taints(self, node: Node) -> tuple[str, ...]:
-        """Return the taints of a node for which lab.yaml lists none."""
-        from labtool.model.spec.node_settings import CONTROL_PLANE_TAINT
-
-        dedicated = node.role is Role.MASTER and self.workers and not node.schedulable
-        return (CONTROL_PLANE_TAINT,) if dedicated else ()
-
-    def _nodes_with_role(self, role: Role) -> tuple[Node, ...]:
-        return tuple(n for n in self.nodes if n.role is role)
+    # Serialization
 
     def as_dict(self) -> dict[str, Any]:
         """Return the topology as JSON-compatible data."""

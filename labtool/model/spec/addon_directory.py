@@ -124,7 +124,8 @@ def _error(path: Path, *mistakes: str) -> SpecError:
 def _read(directory: Path) -> OwnAddOn:
     declaration = _declaration(directory)
     files, warnings = _manifest_files(directory)
-    limit, images, references, workloads = yaml_file.Limit(_MAX_VALUES), [], [], []
+    limit = yaml_file.Limit(_MAX_VALUES)  # for all files together
+    images, references, workloads = [], [], []
     for name, content in files.items():
         try:
             for body in _objects(yaml_file.read_manifests(io.BytesIO(content), _MAX_KIB, limit)):
@@ -141,14 +142,24 @@ def _read(directory: Path) -> OwnAddOn:
             raise _error(directory / name, str(error)) from error
     if not references:
         raise _error(directory, f"found no Kubernetes objects in {MANIFESTS}/")
-    values = declaration.model_dump()
-    values["images"] = sorted({*declaration.images, *images})
-    values["checks"] = _ready_check(declaration.name, workloads) | values["checks"]
     try:
-        record = Record(**values, objects=tuple(references))
+        record = _record(declaration, images, references, workloads)
     except ValidationError as error:
         raise _error(directory, *(item["msg"] for item in error.errors())) from None
     return OwnAddOn(record, files, tuple(dict.fromkeys(warnings)))
+
+
+def _record(
+    declaration: Declaration,
+    images: list[str],
+    objects: list[Reference],
+    workloads: list[Reference],
+) -> Record:
+    """Complete a declaration with what its manifests contain."""
+    values = declaration.model_dump()
+    values["images"] = sorted({*declaration.images, *images})
+    values["checks"] = _ready_check(declaration.name, workloads) | values["checks"]
+    return Record(**values, objects=tuple(objects))
 
 
 def _declaration(directory: Path) -> Declaration:

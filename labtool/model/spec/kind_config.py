@@ -1,4 +1,9 @@
-"""Translates a kind cluster configuration into lab.yaml values."""
+"""Translates a kind cluster configuration into lab.yaml values.
+
+Each step adds values, warnings and errors to `result`. Fields are named by their paths, so
+`result.set(("networking", "podSubnet"), ("network", "pods"), cidr)` maps a field of kind (the
+source) to one of lab.yaml. Any field that is neither mapped nor in `result.used` gets a warning.
+"""
 
 from __future__ import annotations
 
@@ -115,7 +120,8 @@ def _topology(result: Translation, prefixes: list[str], *, report: bool) -> None
     if report and name.endswith("etcd"):
         message = f"etcd needs an odd number of members, so it runs on separate nodes ({name})"
         result.warn(("nodes",), message)
-    result.values["topology"], result.sources["topology",] = name, ("nodes",)
+    result.values["topology"] = name
+    result.sources["topology",] = ("nodes",)
 
 
 def _networking(result: Translation, networking: Networking) -> None:
@@ -190,6 +196,7 @@ def select_version(result: Translation, *, overridden: bool) -> None:
         else:
             result.set(source, ("kubernetes",), name)
             continue
+        # All errors suggest the same version, so that one option resolves them.
         option = option or ("--kubernetes", nearest_version(name))
         result.reject(source, f"{problem}; add {' '.join(option)}", *option)
 

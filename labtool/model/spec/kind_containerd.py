@@ -41,20 +41,7 @@ UNSUPPORTED = "not supported; override containerd's template instead (docs/refer
 
 def translate(result: Translation, patches: Sequence[str]) -> None:
     """Translate the patches. The mounts must be translated first, because a CA may be in one."""
-    settings: dict[Field, tuple[Field, Any]] = {}
-    for index, text in enumerate(patches):
-        source: Field = ("containerdConfigPatches", str(index))
-        result.inputs.pop(source, None)
-        # Each of these characters starts a key or a value, which is slower to apply than in YAML.
-        if not result.admit(source, 4 * sum(map(text.count, ".=,["))):
-            break
-        try:
-            for path, value in _leaves(tomllib.loads(text)):
-                if path in settings:
-                    result.skip(settings[path][0], ".".join(path), OVERRIDDEN)
-                settings[path] = (*source, "#0", *path), value
-        except (ValueError, RecursionError) as error:
-            result.reject(source, f"invalid TOML: {error}")
+    settings = _merged_settings(result, patches)
     # TLS settings may be for a mirror, so mirrors come first.
     for path in sorted(settings, key=lambda path: "mirrors" not in path):
         source, value = settings[path]
@@ -63,6 +50,27 @@ def translate(result: Translation, patches: Sequence[str]) -> None:
             _setting(result, source, path[2:], value)
         elif path != ("version",):
             result.reject(source, f"{'.'.join(path)}: {UNSUPPORTED}")
+
+
+def _merged_settings(result: Translation, patches: Sequence[str]) -> dict[Field, tuple[Field, Any]]:
+    """Return the source in kind's file and the value of each TOML path. The last patch wins."""
+    settings: dict[Field, tuple[Field, Any]] = {}
+    for index, text in enumerate(patches):
+        source: Field = ("containerdConfigPatches", str(index))
+        result.inputs.pop(source, None)  # its settings are tracked one by one instead
+        # Each of these characters starts a key or a value, which is slower to apply than in YAML.
+        cost = 4 * sum(map(text.count, ".=,["))
+        if not result.admit(source, cost):  # the file exceeds its size limit
+            break
+        try:
+            for path, value in _leaves(tomllib.loads(text)):
+                if path in settings:
+                    result.skip(settings[path][0], ".".join(path), OVERRIDDEN)
+                # "#0" stands for the first document within a field.
+                settings[path] = (*source, "#0", *path), value
+        except (ValueError, RecursionError) as error:
+            result.reject(source, f"invalid TOML: {error}")
+    return settings
 
 
 def _leaves(table: dict[str, Any], parent: Field = ()) -> Iterator[tuple[Field, Any]]:

@@ -167,7 +167,11 @@ def share_common_flags(result: Translation, nodes: Sequence[str]) -> None:
 
 @dataclass(frozen=True)
 class Applier:
-    """Applies one patch for one node. `source` is the field that it is reading."""
+    """Applies one patch for one node. `source` is the field that it is reading.
+
+    `_section` walks the patch, and `_field` passes each field to the method for its document:
+    `_cluster`, `_registration` or `_component_config`. These set lab.yaml values in `result`.
+    """
 
     result: Translation
     patch: Patch
@@ -180,6 +184,7 @@ class Applier:
             self._section("", self.patch.fields)
 
     def _at(self, *keys: object) -> Self:
+        """Return a copy for a nested field, so that messages point to that field."""
         return replace(self, source=(*self.source, *map(str, keys)))
 
     def _section(self, prefix: str, fields: Mapping[Any, Any]) -> None:
@@ -243,6 +248,7 @@ class Applier:
             self._unsupported(name, value)
 
     def _unsupported(self, name: str, value: Any) -> None:
+        """Reject a field that kubeadm would apply. An unknown one only gets a warning later."""
         if name in _SECTIONS and not isinstance(value, dict):
             raise ValueError("expected a mapping")
         if name.rpartition(".")[2] in _UNSUPPORTED.split() and value != []:
@@ -293,22 +299,17 @@ class Applier:
             for flag, text in as_mapping(value).items():
                 self._at(flag)._flag(component, flag, stringify(text))
             return
-        indexes: dict[str, list[int]] = {}
-        for index, item in enumerate(value):
-            if not isinstance(item, dict) or item.keys() - {"value"} != {"name"}:
-                raise ValueError(f"item {index + 1} must have only the keys `name` and `value`")
-            indexes.setdefault(str(item["name"]), []).append(index)
-        for flag, (*earlier, last) in indexes.items():
+        for flag, (*earlier, last) in _indexes_by_flag(value).items():
             texts = [stringify(value[index].get("value")) for index in (*earlier, last)]
-            text = texts[-1]
-            if earlier and flag in REPEATED:
-                text = texts
+            effective = texts[-1]
+            if earlier and flag in REPEATED:  # the component takes each value separately
+                effective = texts
             elif LISTS.fullmatch(flag) and all(isinstance(item, str) for item in texts):
-                text = ",".join(dict.fromkeys(filter(None, texts)))
-            elif any(item != text for item in texts):
+                effective = ",".join(dict.fromkeys(filter(None, texts)))
+            elif any(item != effective for item in texts):
                 self.result.skip(self._at(earlier[0]).source, f"{component} --{flag}", OVERRIDDEN)
             self.result.used += [self._at(index).source for index in earlier]
-            self._at(last)._flag(component, flag, text)
+            self._at(last)._flag(component, flag, effective)
 
     def _flag(self, component: str, flag: str, value: Any) -> None:
         if value in ("", None):
@@ -331,6 +332,16 @@ class Applier:
 
     def _ignore(self, name: str, reason: str) -> None:
         self.result.skip(self.source, name, f"ignored ({reason})")
+
+
+def _indexes_by_flag(items: list[Any]) -> dict[str, list[int]]:
+    """Return where each flag occurs in a list of `{name: FLAG, value: VALUE}`."""
+    indexes: dict[str, list[int]] = {}
+    for index, item in enumerate(items):
+        if not isinstance(item, dict) or item.keys() - {"value"} != {"name"}:
+            raise ValueError(f"item {index + 1} must have only the keys `name` and `value`")
+        indexes.setdefault(str(item["name"]), []).append(index)
+    return indexes
 
 
 # A wrong type is an error in the user's file, like any other wrong value.

@@ -50,21 +50,35 @@ def merge_patches(result: Translation, source: Field, text: str) -> Iterator[Pat
 
 def json_patches(result: Translation, source: Field, kind: str, text: str) -> Iterator[Patch]:
     """Parse an item of `kubeadmConfigPatchesJSON6902`."""
+    # A document that is not a list counts as one invalid operation.
     lists = (item if isinstance(item, list) else [None] for item in _parse(result, source, text))
     for index, operation in enumerate(chain.from_iterable(lists)):
-        match operation:
-            case {"op": "add" | "replace", "path": str(path), "value": value}:
-                # Decode the JSON Pointer (RFC 6901). A final "-" means the end of a list.
-                keys = [k.replace("~1", "/").replace("~0", "~") for k in path.split("/")[1:]]
-                appends = keys[-1:] == ["-"]
-                if appends:
-                    keys, value = keys[:-1], [value]
-                if 0 < len(keys) < _MAX_DEPTH and not any(key.isdecimal() for key in keys):
-                    for key in reversed(keys):
-                        value = {key: value}
-                    yield Patch((*source, f"#{index}"), kind, value, appends)
-                    continue
-        result.reject(source, "only add and replace operations without list indexes are supported")
+        if patch := _from_operation((*source, f"#{index}"), kind, operation):
+            yield patch
+        else:
+            result.reject(
+                source, "only add and replace operations without list indexes are supported"
+            )
+
+
+def _from_operation(source: Field, kind: str, operation: Any) -> Patch | None:
+    """Convert `{op: add, path: /a/b, value: 1}` to `{a: {b: 1}}`. Return None if unsupported."""
+    match operation:
+        case {"op": "add" | "replace", "path": str(path), "value": value}:
+            # Decode the JSON Pointer (RFC 6901). A final "-" means the end of a list.
+            keys = [key.replace("~1", "/").replace("~0", "~") for key in path.split("/")[1:]]
+        case _:
+            return None
+    appends = keys[-1:] == ["-"]
+    if appends:
+        keys.pop()
+    has_list_index = any(key.isdecimal() for key in keys)
+    if not keys or len(keys) >= _MAX_DEPTH or has_list_index:
+        return None
+    fields: Any = [value] if appends else value
+    for key in reversed(keys):
+        fields = {key: fields}
+    return Patch(source, kind, fields, appends)
 
 
 def _parse(result: Translation, source: Field, text: str) -> Iterator[Any]:

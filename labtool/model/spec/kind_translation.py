@@ -131,12 +131,15 @@ class Translation:
             if used.isdisjoint(field_and_parents):
                 within_document = source[len(_document(source)) :]
                 self.skip(source, ".".join(within_document), NO_EQUIVALENT)
-        groups: dict[str, dict[str, None]] = {}
+        names_by_heading: dict[str, list[str]] = {}
         for (source, name), reason in self.skipped.items():
-            groups.setdefault(self._format(_document(source), reason), {})[name] = None
-        self.warnings |= {start: f"{start}: {', '.join(names)}" for start, names in groups.items()}
+            heading = self._format(_document(source), reason)
+            names_by_heading.setdefault(heading, []).append(name)
+        for heading, names in names_by_heading.items():
+            self.warnings[heading] = f"{heading}: {', '.join(dict.fromkeys(names))}"
 
     def _format(self, source: Field, message: str) -> str:
+        """Return `LINE:COLUMN: FIELD: MESSAGE`, without the path within a document."""
         name = ".".join(source).partition("#")[0].rstrip(".")
         return ": ".join(filter(None, (position_of(source, self.positions), name, message)))
 

@@ -1,6 +1,8 @@
 """Translates the kubeadm configuration of a real cluster into lab.yaml values.
 
 Each document is applied like one of kind's patches, except for what belongs to the real cluster.
+`Cluster` reads the documents and assigns them to nodes, and `_Applier` maps their fields. A setting
+that names a file or an address is *external*: it counts as skipped until the user confirms it.
 """
 
 from __future__ import annotations
@@ -57,6 +59,7 @@ class Cluster:
         self.directory, self.given, self.routes = file.absolute().parent, given, routes
         topology = str(given.get("topology", LabSpec().topology)).lower()
         self.result = result
+        # Taints depend on the topology, so it is among the values until `translate` ends.
         result.values |= {"proxy_mode": "iptables", "topology": topology}
         self.counts = Counts(1, etcd=1)
         with suppress(ValueError):  # validation reports it
@@ -91,6 +94,8 @@ class Cluster:
             version = removed.since(section, flag, release)
             if version and flag not in removed.RENAMED:
                 self.result.skipped[source, name] = f"removed in {version}"
+
+    # Documents
 
     def _read(self, documents: list[yaml_file.Document], parent: Field = ()) -> Iterator[Patch]:
         """Yield the documents of the file, or those in the ConfigMap key `parent`."""
@@ -162,12 +167,15 @@ class Cluster:
         is_last = role not in roles[index + 1 :]
         return remaining if is_last else remaining[:1]
 
+    # CIDRs
+
     def _select_network(self) -> None:
         """Derive the IP family from the CIDRs, and replace those that do not fit a lab."""
         network = self.result.values.setdefault("network", {})
         given = {name: network.pop(name) for name in ("pods", "services") if name in network}
         single_cidrs = [{name: cidr} for name, cidr in given.items()]
         problems = []
+        # Keep as many as possible: both CIDRs, either one, or none.
         for cidrs in (given, *single_cidrs, {}):
             values, problem = self._network_with(cidrs)
             if not problem:
@@ -205,9 +213,25 @@ class Cluster:
                 source = self.result.sources["extra_args", "controller_manager", flag]
                 self.result.skip(source, f"controller_manager --{flag}", rules.REPLACED)
 
+    # External settings
+
     def _apply_external(self, confirm: Callable[[list[str]], bool]) -> None:
         """Apply the settings that may point outside the lab, if the user confirms them."""
         blocked = self._blocked_settings()
+        questions = self._questions(blocked)
+        unconfirmed = set(questions)
+        should_ask = questions and not self.result.errors
+        if should_ask and confirm(list(questions.values())):
+            unconfirmed.clear()
+        for name, (source, target, value) in self.external.items():
+            if name in blocked or name in unconfirmed:
+                continue
+            del self.result.skipped[source, name]
+            file = self._file(name)
+            self.result.set(source, target, self._mount(name, file) if file else value)
+
+    def _questions(self, blocked: dict[str, str]) -> dict[str, str]:
+        """Return the text to confirm for each setting. Record why any is blocked or is a link."""
         questions = {}
         for name, (source, _, value) in self.external.items():
             if name in blocked:
@@ -220,20 +244,11 @@ class Cluster:
                 self.result.skip(source, name, f"requires --allow-external, because {link}")
             elif name != "apiserver --audit-policy-file":
                 questions[name] = f"{name}={_text(value)}"
-        unconfirmed = set(questions)
-        should_ask = questions and not self.result.errors
-        if should_ask and confirm(list(questions.values())):
-            unconfirmed.clear()
-        for name, (source, target, value) in self.external.items():
-            if name in blocked or name in unconfirmed:
-                continue
-            del self.result.skipped[source, name]
-            file = self._file(name)
-            self.result.set(source, target, self._mount(name, file) if file else value)
+        return questions
 
     def _blocked_settings(self) -> dict[str, str]:
         """Return the reason for each blocked setting. The OIDC flags only work together."""
-        reasons = {name: self._block(name) for name in self.external}
+        reasons = {name: self._why_blocked(name) for name in self.external}
         blocked = {name: reason for name, reason in reasons.items() if reason}
         oidc = [name for name in self.external if "--oidc-" in name]
         blocked_oidc = [name for name in oidc if name in blocked]
@@ -247,9 +262,10 @@ class Cluster:
         is_file = value.startswith("/") or name.endswith(("-file", "config"))
         return self.directory / value.rpartition("/")[2] if is_file else None
 
-    def _block(self, name: str) -> str:
+    def _why_blocked(self, name: str) -> str:
         """Return why a setting cannot be applied even with confirmation, or ""."""
-        text = value = _text(self.external[name].value)
+        value = _text(self.external[name].value)
+        content = value  # unless the value names a file
         if file := self._file(name):
             # One copy cannot stand for both /a/ca.crt and /b/ca.crt.
             real_paths = {str(s.value) for n, s in self.external.items() if self._file(n) == file}
@@ -259,13 +275,13 @@ class Cluster:
             if not os.path.isfile(file):  # noqa: PTH113 - Path.is_file raises for a long name
                 return f"ignored until you copy {file.name} to {self.directory}"
             try:
-                text = yaml_file.read_text(file)
+                content = yaml_file.read_text(file)
             except ValueError as error:
                 return f"ignored ({file.name}: {error})"
             # A path outside a comment, as in `client-key: /etc/webhook/key.pem`.
-            if re.search(r"(?m)^[^#\n]*[\s\"'/]/(etc|opt|run|srv|var)/", text):
+            if re.search(r"(?m)^[^#\n]*[\s\"'/]/(etc|opt|run|srv|var)/", content):
                 return f"ignored, because {file.name} refers to other files of the real nodes"
-        mentioned = self.hosts.intersection(_HOST.findall(text.lower()))
+        mentioned = self.hosts.intersection(_HOST.findall(content.lower()))
         names_real_host = any(not _COMMON.fullmatch(host) for host in mentioned)
         has_password = re.search(r"//[^/]*@", value)
         return rules.REAL_CLUSTER if names_real_host or has_password else ""
@@ -323,7 +339,10 @@ class _Applier(kind_kubeadm.Applier):
                 self._ignore(name, "kube-proxy is disabled")
             elif value != "" or name == "resolvConf":
                 super()._field(name, value)
-        elif (value not in ("", {}, []) or name.endswith("taints")) and not self._skip(name, value):
+            return
+        # An empty list of taints removes the default taint.
+        is_set = value not in ("", {}, []) or name.endswith("taints")
+        if is_set and not self._skip(name, value):
             self._translate(name, value)
 
     def _translate(self, name: str, value: Any) -> None:

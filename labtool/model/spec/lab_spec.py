@@ -235,6 +235,8 @@ class LabSpec(Strict):
     # Not stored with the lab, because it does not affect the result.
     downloads: Downloads = Field(Downloads(), exclude=True)
 
+    # Single fields. `info.data` has the valid fields that are declared earlier.
+
     @field_validator("topology")
     @classmethod
     def _known_topology(cls, value: str) -> str:
@@ -328,6 +330,8 @@ class LabSpec(Strict):
         }
         return {key: value for key, value in serialize(self).items() if not unused.get(key)}
 
+    # Combinations of fields
+
     @model_validator(mode="after")
     def _check_vm(self) -> LabSpec:
         if self.vm.roles and self.provider != "docker":
@@ -340,10 +344,11 @@ class LabSpec(Strict):
         if "load-balancer" in self.vm.roles and self.masters == 1:
             raise ValueError(f"vm: {self.topology} has no load balancer; use 3-master")
         custom = self.node_names
-        prefixes = {node_names.MASTER: "master", node_names.WORKER: "worker"}
+        role_by_prefix = {node_names.MASTER: "master", node_names.WORKER: "worker"}
         for mount in self.mounts:
-            names = (node_names.prefix_of(node_names.default_of(custom, n)) for n in mount.nodes)
-            roles = [prefixes.get(prefix, "") for prefix in names] or prefixes.values()
+            prefixes = (node_names.prefix_of(node_names.default_of(custom, n)) for n in mount.nodes)
+            # A mount without `nodes` is on all Kubernetes nodes.
+            roles = [role_by_prefix.get(p, "") for p in prefixes] or role_by_prefix.values()
             if any(self.vm.includes(role) for role in roles):
                 raise ValueError(
                     f"mounts: {mount.node_path} cannot be mounted in a VM; limit it to container "
@@ -491,6 +496,8 @@ class LabSpec(Strict):
         if errors := list(host_access.conflicts(self.ports, self.mounts, nodes, self.api_port)):
             raise at_fields(errors)
         return self
+
+    # Derived values
 
     def with_node_names(self, custom: Mapping[str, str]) -> LabSpec:
         """Return the spec with these node names, also in the fields that refer to nodes.

@@ -56,10 +56,7 @@ def load(
     """
     source, given, translation = str(path), overrides or {}, Translation()
     try:
-        parsed = _parse(yaml_file.read_text(path))
-        if isinstance(parsed, ValueError):
-            raise parsed
-        documents = [(root, deepcopy(values)) for root, values in parsed]
+        documents = _read_documents(path)
         is_kubeadm = any(_is_kubeadm(values) for _, values in documents)
         root, values = (None, None) if is_kubeadm else yaml_file.single(documents)
     except ValueError as error:
@@ -85,6 +82,14 @@ def load(
     values = merged(values or {}, given)
     spec = _validated(values, source, {"base_dir": path.parent}, positions, duplicates)
     return _with_absolute_inventory(spec, path) if spec.ssh.inventory else spec
+
+
+def _read_documents(path: Path) -> list[yaml_file.Document]:
+    """Return a copy of the cached documents, because a translation modifies their values."""
+    parsed = _parse(yaml_file.read_text(path))
+    if isinstance(parsed, ValueError):
+        raise parsed
+    return [(root, deepcopy(values)) for root, values in parsed]
 
 
 @lru_cache(maxsize=1)
@@ -136,7 +141,7 @@ def _advice(
         command = console.command_line(*options)
     else:
         command = shlex.join(["labtool", "create", "--config", source, *options])
-    if all(remedies):
+    if all(remedies):  # the options resolve every error
         return command
     return f"fix the file ({schema}), then run: {command}"
 
@@ -144,19 +149,21 @@ def _advice(
 def _from_translation(
     translation: Translation, overrides: dict[str, Any], source: str, console: Console | None
 ) -> LabSpec:
+    """Validate translated values, and locate each error in the original file."""
     values = merged(translation.values, overrides)
     # As in kind, paths are relative to the working directory, and missing directories are created.
     context = {"base_dir": Path.cwd(), host_access.ALLOW_MISSING: True}
     sources = translation.sources.items()
     lists_from_file = {"ports", "mounts"} - overrides.keys()
-    entries = {
+    # An error names a port or a mount as the file does, such as nodes.0.extraMounts.1.
+    aliases = {
         target: field
         for target, field in sources
         if field and len(target) > 1 and target[0] in lists_from_file
     }
     origins = {target: position_of(field, translation.positions) for target, field in sources}
     try:
-        spec = _validated(values, source, context, origins, translation.errors, entries)
+        spec = _validated(values, source, context, origins, translation.errors, aliases)
     except SpecError as error:
         error.next_step = _advice(error, translation, source, console)
         raise

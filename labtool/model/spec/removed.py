@@ -15,6 +15,8 @@ _WITH_LOGGING_FLAGS = {"apiserver", "controller_manager", "scheduler", "kubelet"
 DATA = Path(__file__).with_suffix(".tsv")
 # The rows for this minor version include all earlier ones.
 OLDEST = 29
+# A row has a section, a minor version, and the names that this version removed. In the section
+# `renamed`, the names are OLD=NEW. In `locked`, they are the GATE=VALUE that can no longer be set.
 _ROWS = [line.split() for line in DATA.read_text(encoding="utf-8").splitlines() if line[0] != "#"]
 RENAMED = dict(pair.split("=") for row in _ROWS if row[0] == "renamed" for pair in row[2:])
 
@@ -82,12 +84,12 @@ class _Filter:
             if not removed_in:
                 state = "disabled" if value else "enabled"
                 reason = f"is locked since {locked_in}, so it stays {state}"
-            elif section == "etcd" and new_name[0].isupper():
+            elif section == "etcd" and new_name[0].isupper():  # only gates are capitalized
                 reason = (
                     f"became the etcd feature gate {new_name}, so the lab omits the flag; "
                     f"{settings.ETCD_GATES}"
                 )
-            elif new_name not in values:
+            elif name in RENAMED and new_name not in values:
                 kept[new_name] = value
                 reason = f"was renamed, so the lab uses --{new_name}"
             else:

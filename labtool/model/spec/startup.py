@@ -51,6 +51,7 @@ _POD_PATHS = {
 }  # fmt: skip
 _AUTHORIZATION_MODES = ("ABAC", "AlwaysAllow", "AlwaysDeny", "Node", "RBAC", "Webhook")
 _MASK_FLAG = "node-cidr-mask-size"
+_FAMILY_BY_MASK_FLAG = {f"{_MASK_FLAG}-{family}": family for family in networks.NODE_MASKS}
 _MAX_IPV6_NODE_BITS = 16
 
 
@@ -140,22 +141,12 @@ def _node_cidr_problems(spec: LabSpec, *, new: bool) -> Iterator[str]:
     if not _allocates_node_cidrs(flags, spec.network.pods):
         return
     cidrs = networks.by_family(spec.network.pods)
-    families = {f"{_MASK_FLAG}-{family}": family for family in networks.NODE_MASKS}
-    # With IPv6, the template sets the flag of each family. A size of 0 unsets a flag.
-    defaults = {
-        flag: str(networks.NODE_MASKS[family])
-        for flag, family in families.items()
-        if family in cidrs and networks.IPV6 in cidrs
-    }
     counts = count_nodes(spec.topology)
-    sizes = {
-        flag: int(value)
-        for flag, value in (defaults | flags).items()
-        if flag in {_MASK_FLAG, *families} and re.fullmatch(r"[1-9][0-9]{0,8}", value)
-    }
+    sizes = _mask_sizes(flags, cidrs)
+    # Existing nodes keep their CIDRs, and some CNI plugins allocate addresses without them.
     nodes = counts.masters + counts.workers if new and spec.cni in NEED_POD_CIDR else 1
     for flag, size in sizes.items():
-        family = families.get(flag, next(iter(cidrs)))
+        family = _FAMILY_BY_MASK_FLAG.get(flag, next(iter(cidrs)))
         if flag == _MASK_FLAG and len(sizes) > 1:
             problem = f"conflicts with the flag for each IP family; use --{flag}-{family}"
         elif family not in cidrs:
@@ -164,6 +155,21 @@ def _node_cidr_problems(spec: LabSpec, *, new: bool) -> Iterator[str]:
             problem = _mask_problem(cidrs[family], size, nodes)
         if problem:
             yield f"controller-manager --{flag}={size}: {problem}"
+
+
+def _mask_sizes(flags: dict[str, str], cidrs: Mapping[str, str]) -> dict[str, int]:
+    """Return the mask sizes that the controller manager receives, by flag."""
+    # With IPv6, the template sets the flag of each family. A size of 0 unsets a flag.
+    defaults = {
+        flag: str(networks.NODE_MASKS[family])
+        for flag, family in _FAMILY_BY_MASK_FLAG.items()
+        if family in cidrs and networks.IPV6 in cidrs
+    }
+    return {
+        flag: int(value)
+        for flag, value in (defaults | flags).items()
+        if flag in {_MASK_FLAG, *_FAMILY_BY_MASK_FLAG} and re.fullmatch(r"[1-9][0-9]{0,8}", value)
+    }
 
 
 def _allocates_node_cidrs(flags: Mapping[str, str], pod_cidr: str) -> bool:

@@ -16,13 +16,14 @@ from typing import Any
 from labtool.model.spec import names
 
 _FILE = r"\w[\w.+-]{0,254}"
-_NO_PARENT = r"(?!(.*/)?\.\.(/|\Z))"
+_NO_PARENT = r"(?!(.*/)?\.\.(/|\Z))"  # no path component is `..`
 _SHOWN_MAX = 80
 
 
 class Rule(Enum):
     """A kind of value, with its name in messages and the pattern that it must match."""
 
+    # `(?!.{N})` rejects N or more characters, and `(?a:...)` limits `\w` to ASCII.
     LAB = "lab name", rf"(?!.{{{names.LAB_NAME_MAX + 1}}}){names.LABEL.pattern}"
     NODE = "node name", rf"(?!.{{{names.LABEL_MAX + 1}}}){names.LABEL.pattern}"
     SAVE = "save name", r"[A-Za-z0-9][A-Za-z0-9._-]{0,62}"
@@ -33,7 +34,8 @@ class Rule(Enum):
     # A file of a cached part, an image or a save.
     BUNDLE_ENTRY = "entry name", rf"(parts/{_FILE}|images|saves)/{_FILE}"
     RELATIVE_PATH = "relative path", rf"(?!/){_NO_PARENT}[^\0]{{1,4096}}"
-    HOST_PATH = "host path", rf"{_NO_PARENT}(?!(?>.*?/proc/).*/cwd)/[^\0]*"  # same in any process
+    # An absolute path that is the same in any process, unlike /proc/self/cwd.
+    HOST_PATH = "host path", rf"{_NO_PARENT}(?!(?>.*?/proc/).*/cwd)/[^\0]*"
 
     def require(self, *values: object) -> None:
         """Raise ValueError unless every value is a string that follows this rule."""

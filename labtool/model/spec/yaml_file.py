@@ -93,17 +93,24 @@ def parse_all(
     """Return the documents that are not empty. Raises ValueError, like `read`."""
     limit = limit or Limit()
     with _translate_errors(text):
-        parser, used = _FAST_PARSER, limit.used
-        try:
-            _measure(yaml.parse(text, parser), limit)
-        except yaml.YAMLError:  # Python's parser accepts more, and has clearer errors
-            parser, limit.used = yaml.SafeLoader, used
-            _measure(yaml.parse(text, parser), limit)
+        parser = _select_parser_and_measure(text, limit)
         roots = list(yaml.compose_all(text, parser))
         # Constructing values modifies the nodes that have a merge key.
         copies = yaml.compose_all(text, parser) if "<<" in text else roots
         documents = zip(roots, map(loader("").construct_document, copies), strict=True)
         return [(root, value) for root, value in documents if value is not None]
+
+
+def _select_parser_and_measure(text: str, limit: Limit) -> Any:
+    """Count a text towards the limit, and return the fastest parser that accepts it."""
+    used_before = limit.used
+    try:
+        _measure(yaml.parse(text, _FAST_PARSER), limit)
+    except yaml.YAMLError:  # Python's parser accepts more, and has clearer errors
+        limit.used = used_before
+        _measure(yaml.parse(text, yaml.SafeLoader), limit)
+        return yaml.SafeLoader
+    return _FAST_PARSER
 
 
 def read_manifests(

@@ -9,6 +9,17 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
+
+def find(text: bytes) -> Iterator[tuple[int, int]]:
+    """Yield the span of each value that has the shape or the name of a secret."""
+    lower = text.lower()
+    yield from _by_shape(lower)
+    for ending in _NAMES:
+        yield from _by_name(ending, text, lower)
+
+
+# Building blocks, which `%b` inserts into other patterns
+
 # The patterns below match lower-case text, and their last group is the secret. Each starts with
 # literal text, which makes it many times faster. To take linear time, a pattern must not be able
 # to fail after an unbounded repetition that can contain that text.
@@ -37,22 +48,31 @@ _LOGIN = rb"(?!system:|\d{1,10}:\d{1,10}\b)[\w.@\\-]{1,64}:(?!//)(%b)" % _WORD
 _CERTIFICATE_KEY = rb"(?:(?<![\w:/-])|(?<=\\n))([0-9a-f]{64})(?![\w/-])"
 # Consecutive lines such as `  tls.key: c2VjcmV0`.
 _YAML_ENTRIES = rb"((?>(?:%b(?!kind:|type:)[\w.-]{1,253}: [^\s\\]++){1,200}))" % _NEWLINE
-_SHAPES = (
+
+# Secrets by shape
+
+_KEYS_AND_TOKENS = (
     rb"-----begin [a-z ]{0,40}private key-----([a-z0-9+/=\\ ]+)",
     rb"(ls0tls1crudjti[a-z0-9+/=]+)",  # PEM in base64, as in a kubeconfig
     rb"(eyj[\w-]{8,2000}+\.[\w-]{8,}+\.[\w-]*)",  # a JWT, such as a service account token
     rb"(eyjhdxrocy[a-z0-9+/=]+)",  # a Docker config.json in base64
     rb"\.(?<=\b[a-z0-9]{6}\.)(?=[a-z]{0,15}\d)([a-z0-9]{16})\b(?![.-]\w)",  # a bootstrap token
     rb"bearer ((?=[a-z]{0,40}[\d_.-]\w)[\w.~+/=-]{12,})",
+)
+_IN_URLS = (
     # The credentials in a URL. A password may contain a slash or an at sign.
     rb"""://(?!git@)([^\s/"]{1,2000}|[^\s/:"\[]{1,64}:(?!\d+/)[^\s",]{1,200})@(?!sha256:)""",
     # http%3a%2f%2fUSER%3aSECRET%40host
     rb"%3a%2f%2f((?:[\w.~-]|%(?!2f)){1,200})%40",
     # https_proxy=USER:SECRET@host
     rb"""proxy%b(?:%b)?([^\s/:"]{1,64}:[^\s/"]{1,200})@""" % (_ASSIGN, _QUOTE),
+)
+_IN_KUBEADM_OUTPUT = (
     # kubeadm prints the certificate key on a line of its own.
     rb"certificate key(?s:.){1,200}?" + _CERTIFICATE_KEY,
     *(prefix + _CERTIFICATE_KEY + rb"\r?(?=\n)" for prefix in (rb"\n", rb"\]: ", rb"stdout f ")),
+)
+_IN_COMMANDS = (
     # Any argument of `kubectl exec` in an audit URI can be a secret. Only the binary is kept.
     rb'command=(?:(?<=&command=)|(?<=u0026command=)|(?=(?>(?:[\w.-]|%2f)*)[+%]))([^\s"\\&]+)',
     # -u root:SECRET, --user=root:SECRET, --creds root:SECRET
@@ -75,15 +95,23 @@ _SHAPES = (
     rb"mysql(?:dump|admin)?[ \"'].{0,200}?(?<=[ \"'])-p(?!\w{1,64}=)" + _VALUE,
     # echo SECRET | docker login --password-stdin
     rb"echo (?:-n )?([^|\n]{1,200}?) ?\|[^|\n]{0,200}?(?:-password-stdin|chpasswd|base64)",
+)
+_IN_TEXT = (
     rb"login \S{1,64} password (\S+)",  # netrc
     # "the password is SECRET", if it contains a digit
     *(name + rb" is:? ((?=[^\s\d]{0,40}\d)%b)" % _WORD for name in (rb"password", rb"token")),
+)
+_IN_SECRETS = (
     # All data of a Secret: in YAML before `kind`, in YAML after it, in JSON, and as `stringData`.
     rb"data:%b%bkind: secret\b" % (_YAML_ENTRIES, _NEWLINE),
     rb"kind: secret\b(?:(?!kind:)(?s:.)){0,1000}?(?<!meta)data:" + _YAML_ENTRIES,
     rb"kind%b%bsecret%b.{0,4000}?%bdata%b\{([^{}\n]+)" % (_ASSIGN, _QUOTE, _QUOTE, _QUOTE, _ASSIGN),
     rb"stringdata%b\{([^{}\n]+)" % _ASSIGN,
 )
+_SHAPES = _KEYS_AND_TOKENS + _IN_URLS + _IN_KUBEADM_OUTPUT + _IN_COMMANDS + _IN_TEXT + _IN_SECRETS
+
+# Secrets by name
+
 # The endings of names whose values are secret, as in `DB_PASSWORD=...` or `--token ...`.
 _NAMES = (
     rb"pass(?:word|wd|phrase|(?<![a-z]pass))",
@@ -129,14 +157,6 @@ _OBJECT_NAME = re.compile(rb"(?>(?:[a-z0-9]{0,19}+[-./:_])*)[a-z0-9]{0,19}|[A-Za
 _RANDOM_KEY = re.compile(rb"[0-9a-f]{32,}|(?=.*[A-Z])(?=.*\d)[A-Za-z0-9+/]{24,}=*")
 # A wrapped error, as in "failed to fetch token: connection refused".
 _SENTENCE = re.compile(rb"[a-z] (?!pass)[a-z]{1,20}: (?:[A-Za-z][a-z]{0,20}:? \S|EOF)")
-
-
-def find(text: bytes) -> Iterator[tuple[int, int]]:
-    """Yield the span of each value that has the shape or the name of a secret."""
-    lower = text.lower()
-    yield from _by_shape(lower)
-    for ending in _NAMES:
-        yield from _by_name(ending, text, lower)
 
 
 def _by_shape(lower: bytes) -> Iterator[tuple[int, int]]:

@@ -92,10 +92,13 @@ def with_version(text: str, version: str) -> str:
 
 
 def _attributes(data: Mapping[str, Any]) -> dict[str, Any]:
-    values = _with_tuples({key: data[key] for key in data.keys() - addon_names.KEYS})
+    """Convert an addon.yaml to the arguments of `AddOn`, and fill in its versions."""
+    own_keys = data.keys() - addon_names.KEYS  # the others, such as `aliases`, only select add-ons
+    values = _with_tuples({key: data[key] for key in own_keys})
     version = data["version"]
     components = data.get("components", {})
     versions = {name: part.get("version", version) for name, part in data.get("parts", {}).items()}
+    # `used_by` has the kubectl arguments that list the objects which depend on the add-on.
     if "used_by" in values and "-o" not in values["used_by"]:
         values["used_by"] += _LIST_FORMAT
     return values | {
