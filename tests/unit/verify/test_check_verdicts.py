@@ -690,7 +690,8 @@ def test_nslookup_parser_returns_nothing_for_nxdomain() -> None:
 
 
 def test_storage_checks_inspect_the_volume_directory_on_its_node(fake_node, monkeypatch):
-    monkeypatch.setattr(storage_checks, "_write_and_release", lambda *_: ("pv", "m2", "/pv"))
+    volume = storage_checks._Volume("pv", "m2", "/pv")
+    monkeypatch.setattr(storage_checks, "_write_and_release", lambda *_: volume)
     released = {"status": {"phase": "Released"}}
     cluster = SimpleNamespace(api=SimpleNamespace(find=lambda _: released))
     monkeypatch.setattr(storage_checks, "_wait_for_deletion", lambda *_: None)
