@@ -25,6 +25,7 @@ _MAX_DEPTH = 40
 _HOME = "/root"
 _HOSTS = {"host01": 0, "controlplane": 0, "master": 0, "client": 0, "host02": 1, "node01": 1}
 _WILDCARD = re.compile(r"[*?]")
+_TAB_OR_LINE_BREAK = re.compile(r"[\t\n\u2028\u2029]")
 _MODE = re.compile(r"[0-7]{3,4}|[ugoa]*[-+=][rwxXst]*(,[ugoa]*[-+=][rwxXst]*)*")
 
 
@@ -83,7 +84,7 @@ def _expand_entry(root: Path, entry: Fields, host: int) -> list[Asset]:
 
 def _target_directory(entry: Fields) -> str:
     target = entry.text("target")
-    if entry.line("target") != target:  # it has control characters or unusual whitespace
+    if files.printable(target) != target or _TAB_OR_LINE_BREAK.search(target):
         raise entry.error("target", f"invalid directory {target!r}")
     below_home = re.sub(r"^(~|\$HOME)(/+|$)", "", target)
     return "/" + posixpath.normpath(posixpath.join(_HOME, below_home)).lstrip("/")

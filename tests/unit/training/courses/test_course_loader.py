@@ -164,6 +164,19 @@ def test_asset_patterns(tmp_path, pattern, targets):
     assert [a.target for a in loaded.assets] == [f"/root/x/{name}" for name in targets.split()]
 
 
+@pytest.mark.parametrize("target", ["/my app", "/my  app", "/my\u00a0app", "/my\u3000app"])
+def test_asset_target_keeps_its_spaces(tmp_path, target):
+    loaded = loader.load(write(tmp_path, asset("a", target), {"assets/a": ""}))
+    assert [a.target for a in loaded.assets] == [f"{target}/a"]
+
+
+@pytest.mark.parametrize("character", "\t\r\0\x1b\u2028\u2029\u202e", ids=ord)
+def test_asset_target_cannot_contain_a_control_character(tmp_path, character):
+    directory = write(tmp_path, asset("a", f"/my{character}app"), {"assets/a": ""})
+    with pytest.raises(CourseError, match="invalid directory"):
+        loader.load(directory)
+
+
 def test_asset_entries_without_effect_are_reported(tmp_path):
     details = {"assets": {"host01": [{"file": "*.none", "target": "/"}], "host09": []}}
     first, second = loader.load(write(tmp_path, details)).warnings
