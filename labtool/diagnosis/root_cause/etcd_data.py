@@ -9,6 +9,9 @@ from labtool.diagnosis.root_cause.model import ETCD
 from labtool.diagnosis.root_cause.observation import Instance, NodeFacts, Observation
 from labtool.model.plan.topology import Topology
 
+# The kubelet waits for up to five minutes before it restarts a container.
+_RESTART_SECONDS = 360
+
 
 def is_damaged(facts: NodeFacts) -> bool:
     """Return whether a member exits with an error about its data, or cannot join without data."""
@@ -16,12 +19,11 @@ def is_damaged(facts: NodeFacts) -> bool:
     if status and status.has_leader:
         return False  # any error is from before a repair
     member = facts.components.get(ETCD, Instance())
-    errors = upstream_errors.crash(member, facts.time)
-    has_no_data = (facts.drift or {}).get("etcd_data") is False
-    # It can spend most of each run on trying to reach its peers.
-    fails_to_join = any(upstream_errors.CANNOT_JOIN.search(line) for _, line in member.log or ())
-    if has_no_data and fails_to_join:
+    # A member that cannot join may spend most of each run on resolving its peers' names.
+    recent = (line for time, line in member.log or () if facts.time - time < _RESTART_SECONDS)
+    if any(upstream_errors.CANNOT_JOIN in line for line in recent):
         return True
+    errors = upstream_errors.crash(member, facts.time)
     if not errors or upstream_errors.killed_by(member):
         return False
     log = "\n".join(line for _, line in member.log or ())

@@ -113,8 +113,9 @@ _UNAVAILABLE_DATA = re.compile(
     r"|already locked|too many open files|cannot allocate memory|temporarily unavailable"
     r"|input/output error"
 )
-# A member without data logs these errors if it cannot join its peers.
-CANNOT_JOIN = re.compile(r"error validating peerURLs|cannot fetch cluster info|failed to resolve")
+# Only a member that has no write-ahead log validates its peer URLs (etcd,
+# server/etcdserver/bootstrap.go, bootstrapExistingClusterNoWAL).
+CANNOT_JOIN = "error validating peerURLs"
 REMOVED_MEMBER = "the member has been permanently removed from the cluster"
 
 

@@ -189,6 +189,12 @@ def test_lost_quorum_comes_first_and_the_survivor_is_backed_up(cluster, step):
     )
 
 
+def test_two_empty_members_with_new_addresses_need_a_recovery():
+    (cause,) = causes(load("etcd-down-after-rack-failure"))
+    assert "m1 and m3 was emptied" in cause.what
+    assert re.fullmatch(r"labtool etcd snapshot .* etcd recover \S+ --keep", cause.next_step)
+
+
 def test_stopped_member_is_started_before_a_damaged_one_is_replaced():
     recording = lose_leader(power_off(crash(lab(), "m2"), "m3"), "m1")
     first, second = causes(recording)
