@@ -90,10 +90,18 @@ def localize(  # noqa: PLR0913, PLR0917 - all are independent inputs
     copies = [replace(finding, direct=[], indirect=[]) for finding in known]
     stopped = [BrokenPart(Part(NODE, node), down=True) for node in facts.stopped_nodes]
     findings = [*stopped, *sorted(copies, key=lambda finding: parts.layer(finding.part))]
-    findings += _down_parts(
-        reliable_symptoms, [p for f in findings for p in f.broken], dependencies
-    )
+    findings += _down_parts(reliable_symptoms, findings, dependencies)
     unexplained = _assign_symptoms(findings, symptoms, dependencies)
+    overload_symptoms, others = _split_by_overload(unexplained, timeouts)
+    if overload_symptoms:
+        findings.append(BrokenPart(Part(HOST), indirect=overload_symptoms, down=True))
+    return [*findings, *_misbehaving_parts(others, passed_runs)]
+
+
+def _split_by_overload(
+    unexplained: Sequence[Symptom], timeouts: Sequence[Symptom]
+) -> tuple[list[Symptom], list[Symptom]]:
+    """Return the symptoms that an overloaded host explains, and the others."""
     # A part that is too slow also fails the health checks of others, which report no error.
     slow = {s.suspects[0] for s in unexplained if s in timeouts}
     overload_symptoms, others = [], []
@@ -103,18 +111,17 @@ def localize(  # noqa: PLR0913, PLR0917 - all are independent inputs
             overload_symptoms.append(symptom)
         else:
             others.append(symptom)
-    if overload_symptoms:
-        findings.append(BrokenPart(Part(HOST), indirect=overload_symptoms, down=True))
-    return [*findings, *_misbehaving_parts(others, passed_runs)]
+    return overload_symptoms, others
 
 
 # --- parts that are down ---------------------------------------------------------------------
 
 
 def _down_parts(
-    symptoms: Sequence[Symptom], broken: list[Part], dependencies: Dependencies
+    symptoms: Sequence[Symptom], known: Sequence[BrokenPart], dependencies: Dependencies
 ) -> list[BrokenPart]:
-    """Return the parts that are down although their dependencies work."""
+    """Return further parts that are down although their dependencies work."""
+    broken = [part for finding in known for part in finding.broken]
     down_counts = Counter(s.suspects[0] for s in symptoms if s.down)
     primary_suspects = {s.suspects[0] for s in symptoms}
     findings: list[BrokenPart] = []
@@ -145,38 +152,59 @@ def _underlying_part(part: Part, symptoms: Iterable[Symptom], primary_suspects: 
     return min(lower, key=parts.layer, default=part)
 
 
+@dataclass(frozen=True, slots=True)
+class _Outage:
+    cause: BrokenPart
+    unavailable: frozenset[Part]
+
+
 def _assign_symptoms(
     findings: Sequence[BrokenPart], symptoms: Iterable[Symptom], dependencies: Dependencies
 ) -> list[Symptom]:
-    """Assign each symptom to the finding that explains it, and return the unexplained ones.
-
-    A symptom is direct if its primary suspect is the finding's part. It is indirect if one of its
-    suspects depends on something that the finding makes unavailable.
-    """
+    """Add each symptom to the finding that explains it, and return the unexplained ones."""
+    if not findings:
+        return list(symptoms)
+    outages = [_Outage(f, dependencies.unavailable_parts(f.broken)) for f in findings]
+    # The first finding also gets what only the findings combined explain, such as a lost quorum.
+    all_broken = [part for finding in findings for part in finding.broken]
+    outages.append(_Outage(findings[0], dependencies.unavailable_parts(all_broken)))
     unexplained: list[Symptom] = []
-    unavailable = {id(f): dependencies.unavailable_parts(f.broken) for f in findings}
-    all_unavailable = dependencies.unavailable_parts([part for f in findings for part in f.broken])
     for symptom in symptoms:
-        primary = symptom.suspects[0]
-        owner = next((f for f in findings if f.part == primary), None)
-        # A symptom of a component as a whole belongs to the instance that is down.
-        if owner is None and not symptom.timed_out:
-            owner = next((f for f in findings if Part(f.part.component) == primary), None)
-        if owner:
-            owner.direct.append(symptom)
-            continue
-        required = frozenset().union(*map(dependencies.needs, symptom.suspects))
-        owner = next((f for f in findings if not required.isdisjoint(unavailable[id(f)])), None)
-        if owner is None and not required.isdisjoint(all_unavailable):
-            owner = findings[0]  # only the findings combined explain it
-        # If the symptom names no node, its pods may have been on any broken node.
-        if owner is None and symptom.uses_objects and not any(p.node for p in symptom.suspects):
-            owner = next((f for f in findings if f.part.component in parts.NEEDED_BY_PODS), None)
-        if owner:
-            owner.indirect.append(symptom)
+        if cause := _direct_cause(symptom, findings):
+            cause.direct.append(symptom)
+        elif cause := _indirect_cause(symptom, outages, dependencies):
+            cause.indirect.append(symptom)
         else:
             unexplained.append(symptom)
     return unexplained
+
+
+def _direct_cause(symptom: Symptom, findings: Sequence[BrokenPart]) -> BrokenPart | None:
+    """Return the finding whose part is the symptom's primary suspect."""
+    primary = symptom.suspects[0]
+    for finding in findings:
+        if finding.part == primary:
+            return finding
+    if symptom.timed_out:
+        return None
+    # A symptom of a component as a whole belongs to the instance that is down.
+    return next((f for f in findings if Part(f.part.component) == primary), None)
+
+
+def _indirect_cause(
+    symptom: Symptom, outages: Sequence[_Outage], dependencies: Dependencies
+) -> BrokenPart | None:
+    """Return the first finding that makes a dependency of any suspect unavailable."""
+    required = frozenset().union(*map(dependencies.needs, symptom.suspects))
+    for outage in outages:
+        if required & outage.unavailable:
+            return outage.cause
+    # If the symptom names no node, its pods may have been on any broken node.
+    if symptom.uses_objects and not any(part.node for part in symptom.suspects):
+        for outage in outages:
+            if outage.cause.part.component in parts.NEEDED_BY_PODS:
+                return outage.cause
+    return None
 
 
 # --- parts that run but misbehave ------------------------------------------------------------

@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Iterator
-from contextlib import suppress
 from email.utils import parsedate_to_datetime
 from typing import Any
 
@@ -25,6 +24,7 @@ _DISCOVERY = ",".join(
 )
 _NAMESPACE = re.compile(r"[a-z0-9-]*")
 _LOG_LINES = 10
+_LOG_BYTES = 64 * 1024
 # The kubelet returns these errors with status 200 if it has removed a container or its log.
 _LOG_REMOVED = (
     "unable to retrieve container logs",
@@ -48,6 +48,10 @@ class LabReader:
         self._resources: list[Json] = []
 
     def __call__(self, method: str, *arguments: Any) -> Any:
+        """Run the query that a public method implements, such as `reader("names", "pods", "web")`.
+
+        `ObjectFacts` passes queries as data, so that it can store each one with its result.
+        """
         return getattr(self, method)(*arguments)
 
     def lab(self) -> Json:
@@ -66,15 +70,18 @@ class LabReader:
         return parsedate_to_datetime(self._api.get("/version").headers["Date"]).timestamp()
 
     def resources(self) -> list[Json]:
-        self._resources = self._resources or [
-            {**resource, "group": group["metadata"].get("name", ""), "version": version["version"]}
-            for path in ("/api", "/apis")
-            for group in self._api.get(path, headers={"Accept": _DISCOVERY}).json()["items"]
-            for version in group.get("versions", ())
-            for resource in version.get("resources", ())
-            if resource.get("responseKind")
-        ]
+        """Return each resource type's discovery entry, with its `group` and `version`."""
+        if not self._resources:
+            self._resources = [*self._discover("/api"), *self._discover("/apis")]
         return self._resources
+
+    def _discover(self, path: str) -> Iterator[Json]:
+        for group in self._api.get(path, headers={"Accept": _DISCOVERY}).json()["items"]:
+            for version in group.get("versions", ()):
+                for resource in version.get("resources", ()):
+                    if resource.get("responseKind"):
+                        name = group["metadata"].get("name", "")  # the core group has none
+                        yield {**resource, "group": name, "version": version["version"]}
 
     def _resource(self, plural: str, namespace: str) -> Json:
         """Return a kind's discovery entry, or an empty mapping if no such object can exist."""
@@ -116,15 +123,28 @@ class LabReader:
         ]
 
     def logs(self, namespace: str, pod: str, container: str, instance: str) -> list[str] | None:
-        options = {"container": container, "tailLines": _LOG_LINES, "limitBytes": 1 << 16}
+        """Return the last log lines of a container's "current" or "previous" instance.
+
+        The result is empty after an HTTP error, and None if the log is removed or unreachable.
+        """
         path = f"{resource_path('v1', 'pods', namespace, pod)}/log"
-        previous = instance == "previous"
+        is_previous = instance == "previous"
+        options = {
+            "container": container,
+            "tailLines": _LOG_LINES,
+            "limitBytes": _LOG_BYTES,
+            "previous": is_previous,
+        }
         # If the current instance was removed, the kubelet is about to report its successor.
-        for _ in poll(0 if previous else _STATUS_SECONDS * self._topology.patience, every=0.3):
-            with suppress(LabtoolError):  # the kubelet may be unreachable
-                response = self._api.send("GET", path, params=options | {"previous": previous})
-                if not response.text.startswith(_LOG_REMOVED):
-                    return [] if response.is_error else response.text.splitlines()[-_LOG_LINES:]
+        retry_seconds = 0 if is_previous else _STATUS_SECONDS * self._topology.patience
+        for _ in poll(retry_seconds, every=0.3):
+            try:
+                response = self._api.send("GET", path, params=options)
+            except LabtoolError:  # the kubelet may be unreachable
+                continue
+            if response.text.startswith(_LOG_REMOVED):
+                continue
+            return [] if response.is_error else response.text.splitlines()[-_LOG_LINES:]
         return None
 
     def listeners(self, node: str, uid: str) -> list[Json] | None:

@@ -1,12 +1,13 @@
 """The links of a Service: selector, endpoints, ports, NetworkPolicies, cluster IP and DNS.
 
 A link is one checked condition. The caller stops at the first `broken` or `waiting` link, so
-yielding one acts like a return.
+each step can assume that the earlier ones passed.
 """
 
 from __future__ import annotations
 
 import ipaddress
+from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import replace
 
@@ -82,21 +83,28 @@ def reference_links(facts: ObjectFacts, owner: Json, backend: Json, client: Json
     check, name, port = LinkBuilder("backend", owner), backend["name"], backend.get("port")
     namespace = backend.get("namespace", namespace_of(owner))
     service = yield from objects.require(facts, check, "Service", namespace, name)
+    if not service:
+        return
     if service["spec"]["type"] == "ExternalName":
         yield check.unknown(f"Service {name} is a DNS alias, which is not followed")
         return
     ports = service["spec"].get("ports", [])
     if port and not find_port(service, port):
-        summary = f"Service {name} has no port {port}"
-        if any(item["targetPort"] == port for item in ports):
-            summary += ", which is its targetPort"
-        yield check.broken(
-            summary,
-            f"its ports: {listed(x[key] for x in ports for key in ('port', 'name') if key in x)}",
-            commands=(describe_command(service),),
-        )
+        yield _missing_port(check, service, port)
+        return
     yield check.ok(f"Service {name} has the port {port}" if port else f"Service {name} exists")
     yield from backend_links(facts, service, [find_port(service, port)] if port else ports, client)
+
+
+def _missing_port(check: LinkBuilder, service: Json, port: int | str) -> Link:
+    ports = service["spec"].get("ports", [])
+    summary = f"Service {name_of(service)} has no port {port}"
+    if any(item["targetPort"] == port for item in ports):
+        summary += ", which is its targetPort"
+    numbers_and_names = [item[key] for item in ports for key in ("port", "name") if key in item]
+    return check.broken(
+        summary, f"its ports: {listed(numbers_and_names)}", commands=(describe_command(service),)
+    )
 
 
 def backend_links(
@@ -111,7 +119,10 @@ def backend_links(
     for port in ports:
         yield target_ports.link(facts, service, port, _serving(facts, service)[:_MAX_PODS])
     for flow in flows_to(facts, service, ports):
-        yield from _connection(facts, service, flow, client)
+        if client:
+            yield network.connection(facts, service, replace(flow, client=client))
+        else:
+            yield from _connection_from_any_pod(facts, service, flow)
 
 
 def is_internal(facts: ObjectFacts, service: Json) -> bool:
@@ -169,20 +180,18 @@ def _serving(facts: ObjectFacts, service: Json) -> list[Json]:
 
 
 def _selector(facts: ObjectFacts, service: Json) -> Links:
+    """Check that the selector matches pods. If not, look for a controller that creates none."""
     check, selector = LinkBuilder("selector", service), service["spec"]["selector"]
     text, namespace = format_labels(selector), namespace_of(service)
     if selected := _selected(facts, service):
         yield check.ok(f"{text} matches {counted(len(selected), 'pod')}")
         return
-
-    def has_matching_template(controller: Json) -> bool:
-        return bool(selector.items() <= labels_of(controller["spec"]["template"]).items())
-
-    for plural in ("deployments", "statefulsets", "daemonsets"):
-        listing = Listing(plural, namespace)
-        for controller in facts.select(listing, f"behind {ref(service)}", has_matching_template):
-            yield check.ok(f"{text} matches the pod template of {ref(controller)}")
-            yield controllers.creation(facts, controller)
+    for controller in _matching_controllers(facts, service):
+        yield check.ok(f"{text} matches the pod template of {ref(controller)}")
+        creation = controllers.creation(facts, controller)
+        yield creation
+        if creation.stops:
+            return
     closest = objects.closest_labels(facts, namespace, text)
     elsewhere = objects.pod_namespaces(facts, {"matchLabels": selector}, _is_undeleted)
     yield check.broken(
@@ -191,6 +200,17 @@ def _selector(facts: ObjectFacts, service: Json) -> Links:
         f"it matches pods in namespace {listed(elsewhere)}" if elsewhere else "",
         commands=(kubectl(service, "get pods --show-labels"),),
     )
+
+
+def _matching_controllers(facts: ObjectFacts, service: Json) -> Iterator[Json]:
+    selector = service["spec"]["selector"]
+
+    def has_matching_template(controller: Json) -> bool:
+        return bool(selector.items() <= labels_of(controller["spec"]["template"]).items())
+
+    for plural in ("deployments", "statefulsets", "daemonsets"):
+        listing = Listing(plural, namespace_of(service))
+        yield from facts.select(listing, f"behind {ref(service)}", has_matching_template)
 
 
 def _slices(facts: ObjectFacts, service: Json) -> list[Json]:
@@ -227,13 +247,16 @@ def _manual_endpoints(facts: ObjectFacts, service: Json) -> Link:
 
 
 def _endpoints(facts: ObjectFacts, service: Json) -> Links:
+    """Check that a selected pod is ready, and that an EndpointSlice has a ready address."""
     check, commands = LinkBuilder("endpoints", service), _show_slices(service)
     selected = sorted(_selected(facts, service), key=pods.health)
     serving, addresses = _serving(facts, service), _addresses(facts, service)
     if not serving:
         yield check.warning("no selected pod is ready", commands=())
         yield from pods.links(facts, selected[0])
+        # This is reached only if none of the links of that pod ended the chain.
         yield check.broken("the containers of the selected pods have completed", commands=commands)
+        return
     if not addresses:
         error = facts.inactive("kube-controller-manager")
         summary = error or "the pods are ready, but no EndpointSlice lists them yet"
@@ -241,6 +264,7 @@ def _endpoints(facts: ObjectFacts, service: Json) -> Links:
         yield check.link(
             state, summary, facts.event(service), commands=commands, cluster=bool(error)
         )
+        return
     unready = [pod for pod in selected if not pods.works(pod) and pod not in serving]
     if unready:
         summary = f"ready: {listed(addresses)}; not ready: {listed(map(ref, unready))}"
@@ -260,33 +284,45 @@ def flows_to(facts: ObjectFacts, service: Json, ports: list[Json]) -> list[Flow]
     return flows
 
 
-def _connection(facts: ObjectFacts, service: Json, flow: Flow, client: Json | None) -> Links:
-    if client:
-        yield network.connection(facts, service, replace(flow, client=client))
-        return
+def _connection_from_any_pod(facts: ObjectFacts, service: Json, flow: Flow) -> Links:
+    """Connect from the most suitable pod, and report what NetworkPolicies mean for the others."""
     search = ClientSearch(facts, service, [flow])
     client = search.best()
     if not client:
         return
     link = network.connection(facts, service, replace(flow, client=client))
-    check = LinkBuilder("policy", service)
     isolating = policies.isolating(facts, flow.server, "Ingress")
-    peers = [p for rule in policies.rules(isolating, "Ingress", flow) for p in rule.get("from", ())]
-    if link.id == "policy" and link.stops:
-        external = any("ipBlock" in peer for peer in peers)
-        summary = f"{link.summary}, and from every other pod that could be a client"
-        yield replace(link, summary=summary, state=LinkStatus.WARNING if external else link.state)
+    is_denied = link.id == "policy"
+    if is_denied and link.stops:
+        yield _all_pods_denied(link, flow, isolating)
         return
     yield link
-    denied = search.denied_neighbours()
-    if link.id == "network" and (denied or isolating):
-        explain = facts.explain_command(service)
-        yield check.warning(
-            f"NetworkPolicies allow that connection, but may deny others to port {flow.port}",
-            *(policies.describe(policy, "Ingress") for policy in isolating),
-            f"denied pods in this namespace: {listed(denied)}",
-            commands=(f"{explain} --from {denied[0] if denied else 'NAMESPACE/POD'}",),
-        )
+    denied_pods = search.denied_neighbours()
+    if not is_denied and (denied_pods or isolating):
+        yield _other_pods_denied(facts, service, flow, isolating, denied_pods)
+
+
+def _all_pods_denied(denial: Link, flow: Flow, isolating: list[Json]) -> Link:
+    """Extend a denial to every pod. It is only a warning if external clients may be allowed."""
+    rules = policies.rules(isolating, "Ingress", flow)
+    allows_external = any("ipBlock" in peer for rule in rules for peer in rule.get("from", ()))
+    return replace(
+        denial,
+        summary=f"{denial.summary}, and from every other pod that could be a client",
+        state=LinkStatus.WARNING if allows_external else denial.state,
+    )
+
+
+def _other_pods_denied(
+    facts: ObjectFacts, service: Json, flow: Flow, isolating: list[Json], denied_pods: list[str]
+) -> Link:
+    example = denied_pods[0] if denied_pods else "NAMESPACE/POD"
+    return LinkBuilder("policy", service).warning(
+        f"NetworkPolicies allow that connection, but may deny others to port {flow.port}",
+        *(policies.describe(policy, "Ingress") for policy in isolating),
+        f"denied pods in this namespace: {listed(denied_pods)}",
+        commands=(f"{facts.explain_command(service)} --from {example}",),
+    )
 
 
 def _cluster_ip(facts: ObjectFacts, service: Json, client: Json) -> Links:
@@ -300,6 +336,7 @@ def _cluster_ip(facts: ObjectFacts, service: Json, client: Json) -> Links:
     if spec.get("internalTrafficPolicy") == "Local" and nodes and node not in nodes:
         summary = f"internalTrafficPolicy is Local, and the client's node {node} has no endpoint"
         yield check.broken(summary)
+        return
     for port in (item["port"] for item in spec["ports"] if item["protocol"] == "TCP"):
         result = facts.connect(client, address, port, network.PROXY_SECONDS)
         route = f"from pod {network.full_name(client)} to {host_port(address, port)}"
@@ -317,6 +354,7 @@ def _cluster_ip(facts: ObjectFacts, service: Json, client: Json) -> Links:
                 cluster=bool(serving),
                 identified=bool(serving),
             )
+            return
 
 
 def _external(facts: ObjectFacts, service: Json) -> Links:

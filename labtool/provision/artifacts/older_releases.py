@@ -5,6 +5,9 @@ lab uses the cached artifacts of its own release while they exist, and then thos
 patch. The two can run together, because https://kubernetes.io/releases/version-skew-policy/
 restricts only minor versions.
 
+The successor of a lab's versions is what labtool would install for that lab now: the same
+versions if they are offered, else the pinned patch, or None if the minor version is unsupported.
+
 A part is a group of binaries that are built from one pinned source.
 """
 
@@ -30,7 +33,7 @@ IMAGE_NAMES_FILE = "var/lib/labtool/image-names"
 
 
 def is_offered(versions: Versions) -> bool:
-    """Return whether exactly these versions can be downloaded or built."""
+    """Return whether exactly these versions can be downloaded or built, so need no replacement."""
     return versions == successor(versions)
 
 
@@ -91,25 +94,39 @@ def image_aliases(versions: Versions, cni: str, image: str) -> tuple[str, ...]:
 def tool_path(versions: Versions, part: str, binary: str) -> Path:
     """Return the path of a binary from the lab's release, or else from its successor.
 
-    The file may not exist.
+    If neither is cached, return the path that the successor's binary would have.
 
     Raises:
         ArtifactError: there is no such part.
     """
     lab_part = part_named(versions, part)
-    # An earlier labtool built these from other inputs, so their digests are unknown.
-    cached = paths.cached_binaries(lab_part.name, lab_part.version, binary)
-    replacement = successor(versions) or versions
-    candidates = [builder.entry(lab_part).path / binary, *cached]
-    newest = builder.entry(part_named(replacement, part)).path / binary
-    return next((path for path in (*candidates, newest) if path.exists()), newest)
+    # A cache directory is named after a digest of its build inputs. Those of an earlier labtool
+    # are unknown, so its builds are found by name and version.
+    earlier_builds = paths.cached_binaries(lab_part.name, lab_part.version, binary)
+    current_build = builder.entry(lab_part).path / binary
+    successor_part = part_named(successor(versions) or versions, part)
+    successor_build = builder.entry(successor_part).path / binary
+    for path in (current_build, *earlier_builds):
+        if path.exists():
+            return path
+    return successor_build
 
 
 def artifacts_in_use(labs: Iterable[Versions]) -> Iterator[str]:
     """Yield the node images and cache directory names that labs of unpinned releases need."""
     for versions in labs:
-        if versions != RELEASES.get(versions.kubernetes):
-            yield from (tag for tag in engines.node_tags() if _is_for_release(tag, versions))
-            yield tool_path(versions, "kubernetes", "kubectl").parent.name
-            untested = ("coredns", "pause") if is_untested(versions.kubernetes) else ()
-            yield from (tool_path(versions, part, part).parent.name for part in ("etcd", *untested))
+        is_pinned = versions == RELEASES.get(versions.kubernetes)
+        if is_pinned:
+            continue
+        yield from (tag for tag in engines.node_tags() if _is_for_release(tag, versions))
+        yield _cache_directory(versions, part="kubernetes", binary="kubectl")
+        yield _cache_directory(versions, part="etcd", binary="etcd")
+        # A minor version that is later than every pinned one has its own versions of these.
+        if is_untested(versions.kubernetes):
+            yield _cache_directory(versions, part="coredns", binary="coredns")
+            yield _cache_directory(versions, part="pause", binary="pause")
+
+
+def _cache_directory(versions: Versions, part: str, binary: str) -> str:
+    """Return the name of a part's directory, which is found through one of its binaries."""
+    return tool_path(versions, part, binary).parent.name

@@ -29,15 +29,9 @@ from labtool.model.plan.node import ETCD_DATA, PEER_PORT, Node
 from labtool.model.plan.topology import Topology
 from labtool.node_scripts import shaper
 from labtool.node_scripts.shaper import Shape
+from labtool.operations import timed_faults
 from labtool.operations.restart import pods_and_units
-from labtool.operations.timed_faults import (
-    MARGIN_SECONDS,
-    SETTINGS_UNIT,
-    UNIT,
-    NodeFault,
-    injected,
-    on_machines,
-)
+from labtool.operations.timed_faults import MARGIN_SECONDS, NodeFault, injected, on_machines
 from labtool.provision.providers import Provider, guest_faults
 from labtool.wait import poll
 
@@ -76,7 +70,7 @@ mv -f {_STAGED_MANIFEST} {_MANIFEST}
 """
 _QUOTA_FLAG = "--quota-backend-bytes"
 _CONFIG_BACKUP = "/run/labtool/drill-etcd"
-_UNIT = "/etc/systemd/system/etcd.service"
+_ETCD_SERVICE = "/etc/systemd/system/etcd.service"
 _DATABASE = f"{ETCD_DATA}/member/snap/db"
 _WAIT_FOR_EXIT = "timeout 60 sh -c 'while pidof etcd >/dev/null; do sleep 0.1; done'"
 _DATABASE_BACKUP = "/run/labtool/drill-db"
@@ -90,15 +84,15 @@ _NEW_POD_LOG = (
 
 
 def _pod_with_quota(quota: int) -> NodeFault:
-    return _pod_with_flags([f"{_QUOTA_FLAG}={quota}"], UNIT)
+    return _pod_with_flags([f"{_QUOTA_FLAG}={quota}"], fault_unit=timed_faults.UNIT)
 
 
 def _unit_with_quota(quota: int) -> NodeFault:
     restart = "systemctl daemon-reload; systemctl restart --no-block etcd"
     append = _append_to_unit([f"{_QUOTA_FLAG}={quota}"])
     return NodeFault(
-        inject=f"cp {_UNIT} {_CONFIG_BACKUP}; {append}; {restart}",
-        revert=f"[ ! -e {_CONFIG_BACKUP} ] || {{ cp {_CONFIG_BACKUP} {_UNIT}; "
+        inject=f"cp {_ETCD_SERVICE} {_CONFIG_BACKUP}; {append}; {restart}",
+        revert=f"[ ! -e {_CONFIG_BACKUP} ] || {{ cp {_CONFIG_BACKUP} {_ETCD_SERVICE}; "
         f"{restart}; rm {_CONFIG_BACKUP}; }}",
     )
 
@@ -127,41 +121,54 @@ def _corrupt_database(killed: NodeFault) -> NodeFault:
     return NodeFault(inject, revert, stops_member=True)
 
 
-def _pod_with_flags(flags: Sequence[str], unit: str = SETTINGS_UNIT) -> NodeFault:
+def _pod_with_flags(
+    flags: Sequence[str], fault_unit: str = timed_faults.SETTINGS_UNIT
+) -> NodeFault:
     """Return a fault that adds flags to etcd's static pod, overriding earlier values.
 
     Each new line ends in a comment that names the fault's transient unit. Reverting deletes only
-    those lines, so any other change to the manifest is kept.
+    those lines, so any other change to the manifest is kept. For example:
+
+        - --name=m1
+        - --election-timeout=5000 # labtool-drill-settings
     """
-    mark = f"# {unit}"
-    # For each flag, sed prints the current line, then rewrites it as that flag. Applied to the
-    # manifest's last flag line (`last` is its number), this appends lines with the same
-    # indentation.
-    sed_commands = "".join(f"p;s|- --.*|- {flag} {mark}|;" for flag in flags)
-    last = f"$(sed -n '/^ *- --/=' {_MANIFEST} | tail -n 1)"
+    mark = f"# {fault_unit}"
+    last_flag_line = f"$(sed -n '/^ *- --/=' {_MANIFEST} | tail -n 1)"  # `=` prints line numbers
+    # For each flag, print the current line, then rewrite it as that flag, keeping the indentation.
+    append_lines = "".join(f"p;s|- --.*|- {flag} {mark}|;" for flag in flags)
+    add_flags = f'sed "{last_flag_line}{{{append_lines}}}"'
+    remove_flags = f"sed '/{mark}$/d'"
     return NodeFault(
-        inject=f'umask 077; sed "{last}{{{sed_commands}}}" {_MANIFEST} >{_STAGED_MANIFEST}\n'
-        f"{_REPLACE_MANIFEST}",
-        revert=f"if grep -q '{mark}$' {_MANIFEST}; then\n"
-        f"umask 077; sed '/{mark}$/d' {_MANIFEST} >{_STAGED_MANIFEST}\n{_REPLACE_MANIFEST}fi",
-        unit=unit,
+        inject=_edit_manifest(add_flags),
+        revert=f"if grep -q '{mark}$' {_MANIFEST}; then\n{_edit_manifest(remove_flags)}fi",
+        unit=fault_unit,
     )
 
 
+def _edit_manifest(sed: str) -> str:
+    """Return a script that passes the manifest through a sed command and restarts the pod."""
+    return f"umask 077; {sed} {_MANIFEST} >{_STAGED_MANIFEST}\n{_REPLACE_MANIFEST}"
+
+
 def _append_to_unit(flags: Sequence[str]) -> str:
-    """Return a command that appends a tab and flags to the etcd unit's ExecStart."""
-    # The last line of ExecStart is the only flag line that does not end in a backslash.
-    return f"sed -i '/^ *--.*[^\\\\]$/s|$|\t{' '.join(flags)}|' {_UNIT}"
+    """Return a command that appends a tab and flags to the etcd unit's ExecStart.
+
+    For example, its last line `--name=e1` becomes `--name=e1<TAB>--election-timeout=5000`.
+    """
+    last_flag_line = r"/^ *--.*[^\\]$/"  # the only one that does not end in a backslash
+    append = f"s|$|\t{' '.join(flags)}|"
+    return f"sed -i '{last_flag_line}{append}' {_ETCD_SERVICE}"
 
 
 def _unit_with_flags(flags: Sequence[str]) -> NodeFault:
     """Return a fault that adds flags to the etcd unit. Reverting removes what follows a tab."""
     restart = "systemctl daemon-reload; systemctl stop etcd; systemctl start --no-block etcd"
+    has_added_flags = f"grep -q '[^ \t]\t--' {_ETCD_SERVICE}"
+    remove_flags = f"sed -i '/^ *--/s|\t--.*||' {_ETCD_SERVICE}"
     return NodeFault(
         inject=f"{_append_to_unit(flags)}; {restart}",
-        revert=f"if grep -q '[^ \t]\t--' {_UNIT}; then "
-        f"sed -i '/^ *--/s|\t--.*||' {_UNIT}; {restart}; fi",
-        unit=SETTINGS_UNIT,
+        revert=f"if {has_added_flags}; then {remove_flags}; {restart}; fi",
+        unit=timed_faults.SETTINGS_UNIT,
     )
 
 
@@ -210,7 +217,7 @@ class LabInjector:
         self.seconds = seconds
         self.timing = Timing()
         self.seed: Seed | None = None
-        self.flags: list[Mapping[str, str]] = []
+        self.flags: list[Mapping[str, str]] = []  # each member's settings during the drill
         self.target = target.of_lab(topology, provider)
         self.names = tuple(n.name for n in topology.etcd_members)
         self._kill_fault = _UNIT_KILLED if topology.etcd_external else _POD_KILLED
@@ -226,20 +233,22 @@ class LabInjector:
 
     # -- Before and after a drill
 
-    def plan(self, flags: Mapping[str, str], seconds: float | None) -> dict[str, list[str]]:
-        """Return the flags that each member still needs in order to run with `flags`.
+    def plan(self, wanted: Mapping[str, str], seconds: float | None) -> dict[str, list[str]]:
+        """Return the command-line arguments that each member lacks for the wanted settings.
 
+        For example, `{"election-timeout": "5000"}` can give `{"m1": ["--election-timeout=5000"]}`.
         Also set `self.flags` and `self.timing` to what the members will then have, and
         `self.seconds` to a fault duration that is long enough for a failover with those timeouts.
         """
         facts = node_facts.inspect_lab(self._topology, self._provider)
-        running = {m.name: {**Timing().flags, **m.etcd} for m in facts if m.has_member}
-        self.flags = [{**member_flags, **flags} for member_flags in running.values()]
+        defaults = Timing().flags
+        running = {m.name: {**defaults, **m.etcd} for m in facts if m.has_member}
+        self.flags = [{**own, **wanted} for own in running.values()]
         self.timing = max(map(Timing.of, self.flags), key=lambda timing: timing.election)
         failover = self.timing.outage_limit(MAX_ROUNDS, self.target.patience)
         self.seconds = max(seconds or self.timing.fault_seconds, failover)
         missing = {
-            name: [f"--{flag}={value}" for flag, value in flags.items() if own.get(flag) != value]
+            name: [f"--{flag}={value}" for flag, value in wanted.items() if own.get(flag) != value]
             for name, own in running.items()
         }
         return {name: arguments for name, arguments in missing.items() if arguments}

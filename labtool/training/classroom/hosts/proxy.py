@@ -12,6 +12,7 @@ from http import HTTPStatus
 from pathlib import Path
 from typing import Any
 
+from tornado.httpclient import HTTPResponse
 from tornado.web import HTTPError
 from tornado.websocket import WebSocketClosedError
 
@@ -63,7 +64,16 @@ def routes(prefix: str, xterm: Path | None) -> list[Any]:
     ]
 
 
+def _safe_status(response: HTTPResponse) -> HTTPStatus:
+    """Return OK or an error status, so that a host cannot send the browser a redirect."""
+    if not response.error:
+        return HTTPStatus.OK
+    return HTTPStatus(max(response.code, HTTPStatus.BAD_REQUEST))
+
+
 class _Api(Guarded):
+    """Forwards a request to the host, and serves the response only as JSON or as an image."""
+
     async def get(self, path: str) -> None:
         session: Session = self.settings["session"]
         request = self.request
@@ -78,7 +88,7 @@ class _Api(Guarded):
                 body=request.body if request.method == "POST" else None,
                 request_timeout=_REQUEST_SECONDS,
             )
-            self.set_status(HTTPStatus(max(response.code, 400) if response.error else 200))
+            self.set_status(_safe_status(response))
         except FAILURES:
             self.set_status(HTTPStatus.SERVICE_UNAVAILABLE)
             self.write({"error": UNREACHABLE, "offline": True})
@@ -95,17 +105,25 @@ class _Api(Guarded):
 
 
 class _Image(_Api):
+    """Forwards a request for a course's image."""
+
+    # An <img> element cannot send the token. The secret path prefix protects this route.
     needs_token = False
 
 
 class _OpenPort(OpenPort):
+    """Opens a listener on this computer that relays to a port of a node on the host."""
+
     def nodes(self) -> dict[str, Node]:
         session: Session = self.settings["session"]
         addresses = mirror.state(session.name, session.lab).nodes
+        # A Node requires a role, but the relay ignores it.
         return {name: Node(name, Role.WORKER, name, str(ip)) for name, ip in addresses.items()}
 
 
 class _Terminal(TerminalSocket):
+    """Copies messages between the page's WebSocket and a terminal's WebSocket on the host."""
+
     async def get(self, *_: str, **__: str) -> None:
         self._session: Session = self.settings["session"]
         try:
@@ -127,6 +145,7 @@ class _Terminal(TerminalSocket):
                 with suppress(WebSocketClosedError):
                     await self.write_message(data, binary=isinstance(data, bytes))
         finally:
+            # TAKEN tells the page not to reconnect, because another page now has its shell.
             self.close(TAKEN if self._host.close_code == TAKEN else None)
 
     async def on_message(self, message: str | bytes) -> None:

@@ -81,7 +81,7 @@ def test_quota_fault_overrides_the_settings_of_a_static_pod_and_then_keeps_them(
 
 @pytest.mark.parametrize("last", ["--b=2", "--quota-backend-bytes=9"])
 def test_quota_fault_overrides_the_flags_of_a_systemd_unit(tmp_path, monkeypatch, last):
-    monkeypatch.setattr(lab_injector, "_UNIT", tmp_path / "unit")
+    monkeypatch.setattr(lab_injector, "_ETCD_SERVICE", tmp_path / "unit")
     monkeypatch.setattr(lab_injector, "_CONFIG_BACKUP", tmp_path / "backup")
     text = f"ExecStart=etcd \\\n    {last}\n"
     changed = apply_and_revert(lab_injector._unit_with_quota(5), tmp_path / "unit", text)
@@ -89,7 +89,7 @@ def test_quota_fault_overrides_the_flags_of_a_systemd_unit(tmp_path, monkeypatch
 
 
 def test_drill_appends_etcd_flags_to_systemd_unit(tmp_path, monkeypatch):
-    monkeypatch.setattr(lab_injector, "_UNIT", tmp_path / "unit")
+    monkeypatch.setattr(lab_injector, "_ETCD_SERVICE", tmp_path / "unit")
     text = "ExecStart=etcd \\\n    --a=1 \\\n    --b=2\nRestart=always\n"
     changed = apply_and_revert(lab_injector._unit_with_flags(FLAGS), tmp_path / "unit", text)
     assert changed.replace("\\\n", "").splitlines()[0].split()[1:] == ["--a=1", "--b=2", *FLAGS]
