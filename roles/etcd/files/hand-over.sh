@@ -10,6 +10,8 @@ export ETCDCTL_ENDPOINTS=$2 ETCDCTL_CACERT=$pki/ca.crt
 export ETCDCTL_CERT=$pki/healthcheck-client.crt ETCDCTL_KEY=$pki/healthcheck-client.key
 status=$(etcdctl endpoint status -w fields 2>/dev/null) || exit 0
 field() { echo "$status" | sed -n "s/^\"$1\" : //p"; }
+# A learner serves no requests. It also rejects `member list`, and would seem to be the only member.
+[ "$(field IsLearner)" != true ] || exit 0
 voters=$(etcdctl member list | tr -d ' ' | sort -t, -k3 | grep ',false$')
 if [ "$(echo "$voters" | wc -l)" = 1 ]; then
     # Reject connections. Otherwise, the kubelet would report the new pod to the API server before

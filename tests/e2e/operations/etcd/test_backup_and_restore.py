@@ -80,6 +80,8 @@ def test_healthy_lab_passes_every_etcd_check(ha_lab: Lab) -> None:
 def test_interrupted_etcd_restore_resumes_and_restores_all_members(
     ha_lab: Lab, tmp_path: Path, log: Path
 ) -> None:
+    for name in MASTERS:  # an earlier repair of this lab may have moved data aside
+        ha_lab.script(name, "rm -rf /var/lib/etcd/member-before-*")
     file = tmp_path / "before.db"
     create_marker(ha_lab, "before")
     etcd(ha_lab, "snapshot", str(file))
