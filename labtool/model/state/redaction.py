@@ -12,7 +12,7 @@ from pathlib import Path
 from labtool.model.pki import encryption
 from labtool.model.plan.topology import Topology
 from labtool.model.spec.fields import read_login
-from labtool.model.state import lab, secret_patterns
+from labtool.model.state import credential_patterns, lab
 
 MARK = b"[REDACTED]"
 _PRIVATE_KEY = re.compile(rb"-----BEGIN [A-Z ]*PRIVATE KEY-----([^-]*)-----END")
@@ -56,7 +56,7 @@ class Redactor:
         """Return the text with a mark in place of each secret."""
         # Patterns find the ends of a line by its line breaks, so the first and last need them too.
         padded = b"\n" + _KEY_BLOCK.sub(MARK + b"\n", text) + b"\n"
-        spans = [*self._known_secrets(padded), *secret_patterns.find(padded)]
+        spans = [*self._known_secrets(padded), *credential_patterns.find(padded)]
         return _with_marks(padded, spans)[1:].removesuffix(b"\n")
 
     def _known_secrets(self, text: bytes) -> Iterator[tuple[int, int]]:

@@ -10,6 +10,7 @@ from pathlib import Path
 
 from labtool import paths, process
 from tests.helpers import pace
+from tests.helpers.checkout import ROOT
 
 PACK = runpy.run_path(str(paths.asset("roles") / "class_host/files/pack.py"))
 INSTALLED = ".local/share/labtool"
@@ -41,6 +42,11 @@ def test_source_archive_is_reproducible_and_has_the_assets() -> None:
             "src/scenarios/secret-unreadable/scenario.yaml",
             "src/templates/node_image/root/.bashrc",
         } <= {*tar.getnames()}
+
+
+def test_no_module_has_a_name_that_the_archive_and_the_wheel_take_for_a_secret() -> None:
+    modules = {path.relative_to(ROOT) for path in ROOT.glob("labtool/**/*.py")}
+    assert modules - set(PACK["source_files"](ROOT, ".")) == set()
 
 
 def test_source_archive_omits_keys_and_untracked_files(tmp_path: Path) -> None:
