@@ -25,8 +25,7 @@ def serving(
 
     Args:
         binary: the etcd binary.
-        directory: the directory for the sockets and the log. Its path must be short, because socket
-            paths are limited in length.
+        directory: the directory for the sockets and the log.
         data: the data directory.
         flags: additional flags.
         login: the user to log in as, if the data has authentication enabled.
@@ -37,7 +36,10 @@ def serving(
         WaitTimeoutError: etcd was not ready in time.
     """
     session = LoginState(login.user, login.password) if login and login.user else None
-    with Client(f"unix://{directory / local_etcd.SOCKET}", session=session) as client:
+    with (
+        local_etcd.socket_path(directory) as socket,
+        Client(f"unix://{socket}", session=session) as client,
+    ):
         is_ready = partial(_serves_reads, client)
         with local_etcd.running(binary, directory, data, flags, is_ready):
             yield client

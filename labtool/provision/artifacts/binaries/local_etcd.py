@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ctypes
+import os
 import signal
 import socket
 import subprocess
@@ -56,7 +57,7 @@ def running(
         )  # fmt: skip
     try:
         for _ in poll(START_SECONDS, every=_POLL_SECONDS):
-            if _listens(directory / SOCKET) and is_ready():
+            if _listens(directory) and is_ready():
                 break
             if process.poll() is not None:
                 output = log.read_text(encoding="utf-8", errors="replace")
@@ -66,6 +67,19 @@ def running(
         yield
     finally:
         _stop(process)
+
+
+@contextmanager
+def socket_path(directory: Path) -> Iterator[Path]:
+    """Yield a path to a member's socket that is within Linux's limit of 107 bytes."""
+    if sys.platform != "linux":
+        yield directory / SOCKET
+        return
+    descriptor = os.open(directory, os.O_RDONLY | os.O_DIRECTORY)
+    try:
+        yield Path(f"/proc/self/fd/{descriptor}", SOCKET)
+    finally:
+        os.close(descriptor)
 
 
 def _flags(data: Path) -> Sequence[str]:
@@ -80,9 +94,9 @@ def _flags(data: Path) -> Sequence[str]:
     )
 
 
-def _listens(path: Path) -> bool:
-    """Return whether a socket accepts connections. httpx leaks a socket if it fails to connect."""
-    with socket.socket(socket.AF_UNIX) as sock, suppress(OSError):
+def _listens(directory: Path) -> bool:
+    """Return whether a member accepts connections. httpx leaks a socket if it fails to connect."""
+    with socket_path(directory) as path, socket.socket(socket.AF_UNIX) as sock, suppress(OSError):
         sock.connect(str(path))
         return True
     return False

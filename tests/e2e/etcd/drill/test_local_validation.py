@@ -31,8 +31,9 @@ VERBOSE = ("--log-level=debug", "--warning-apply-duration=1ns")
 
 @pytest.fixture
 def scratch(tmp_path):
-    (tmp_path / "tmp").mkdir()
-    return tmp_path / "tmp"
+    directory = tmp_path / "too-long-for-a-unix-socket"
+    directory.mkdir()
+    return directory
 
 
 @pytest.fixture
