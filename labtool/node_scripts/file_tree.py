@@ -51,7 +51,7 @@ class Mount(NamedTuple):
 
 
 class _Description(NamedTuple):
-    """What is compared of a file. A manifest has it as a plain tuple, which `marshal` can store."""
+    """A file's compared attributes. A manifest has a plain tuple, which `marshal` can store."""
 
     mode: int
     owner: int

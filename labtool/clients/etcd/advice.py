@@ -25,7 +25,7 @@ _NEEDS_QUORUM = re.compile(
 
 @dataclass(frozen=True, slots=True)
 class DataEvidence:
-    """What was observed about the data of one cluster's members.
+    """The evidence about the data of one cluster's members.
 
     Attributes:
         voters: the number of voting members in the member list, or 0 if that is unknown.

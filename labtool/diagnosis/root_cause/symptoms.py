@@ -136,7 +136,7 @@ def _symptom(
 
 
 class _Failure(NamedTuple):
-    """What is wrong with a component. `state` follows its name, such as "is not running"."""
+    """The fault of a component. `state` follows its name, such as "is not running"."""
 
     state: str
     kind: Kind

@@ -19,7 +19,7 @@ _ANYWHERE = (Listing("pods", "kube-system"), Listing("pods"))
 
 
 class _Drawbacks(NamedTuple):
-    """What makes a pod less suitable as a client, the most important first."""
+    """The drawbacks of a pod as a client, the most important first."""
 
     denied_flows: int
     is_elsewhere: bool
