@@ -30,6 +30,7 @@ nav:
       - etcd/audit.md
       - etcd/upgrade.md
       - etcd/drills.md
+      - etcd/find-bugs.md
       - etcd/linearizability.md
       - etcd/backup.md
       - etcd/recovery.md
