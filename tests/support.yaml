@@ -52,6 +52,9 @@ Installation:
   A lab, a save, a class, exams and tour progress from labtool 0.4:
     feature: labtool-0.4
     limits: "`1-node`, and a class of one student"
+  A lab with an add-on directory, a save, a class with hosts and course progress from labtool 0.5:
+    feature: labtool-0.5
+    limits: "`1-node`, and one host, which is a set of namespaces"
 Binaries:
   Release downloads, mirrors and proxies:
     feature: downloads

@@ -7,31 +7,17 @@ from __future__ import annotations
 
 import json
 import os
-import shutil
-import subprocess
-import sys
-import tempfile
 from contextlib import ExitStack
-from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
 from playwright.sync_api import expect, sync_playwright
 
-from labtool.console import Console
-from labtool.provision.artifacts import node_image_tag
-from labtool.provision.artifacts.binaries import builder
-from labtool.provision.artifacts.binaries.parts import parts
-from labtool.provision.artifacts.digests import rootfs_entry
-from labtool.provision.artifacts.releases import xterm
-from tests.helpers import pace, ssh_server
-from tests.helpers.checkout import ROOT
+from tests.helpers import pace
+from tests.helpers.e2e import class_hosts
 from tests.helpers.e2e import class_week as steps
-from tests.helpers.e2e import isolated_daemon
 from tests.helpers.e2e.browsers import chromium, click, screenshot
 from tests.helpers.e2e.class_week import ANNA, BORIS, FORMULA, LIMITS, QUOTA, shows
-from tests.helpers.e2e.harness import RELEASE, CommandLine, execute, until
-from tests.helpers.e2e.isolated_daemon import UID
 
 pytestmark = [
     pytest.mark.e2e,
@@ -43,51 +29,6 @@ pytestmark = [
 ]
 
 CHEN = "Chen"
-
-
-class Host:
-    """A host without labtool, whose pip finds the dependencies in a directory."""
-
-    def __init__(self, directory, key, wheels):
-        self.directory, self.home, self._running = directory, directory / "home", ExitStack()
-        (self.home / "bin").mkdir(parents=True)
-        (self.home / "bin/python3").symlink_to(Path(sys.executable).resolve())
-        environment = {
-            "PATH": f"{self.home}/bin:{Path(shutil.which('docker')).parent}:/usr/bin:/bin",
-            "PIP_NO_INDEX": "1",
-            "PIP_FIND_LINKS": str(wheels),
-        }
-        self._sshd = ssh_server.create(self.home, key, environment)
-        (self.home / ".bashrc").write_text("echo Welcome\n")
-        account = f"student:x:{UID}:{UID}::{self.home}:/bin/bash\n"
-        (directory / "passwd").write_text(Path("/etc/passwd").read_text() + account)
-        self.state = self.home / ".local/state/labtool"
-        self.entry = (
-            f"{directory.name} ansible_user=student ansible_ssh_private_key_file={key} "
-            f"ansible_ssh_common_args='-F none -o \"ProxyCommand=socat - UNIX:{self.home}/ssh\"'\n"
-        )
-
-    def boot(self):
-        execute("chown", "-hR", f"{UID}:{UID}", str(self.home))
-        (self.home / "ssh").unlink(missing_ok=True)
-        daemon = self._running.enter_context(isolated_daemon.running("dockerd", self.directory))
-        self.daemon = daemon
-        listen = ("socat", f"UNIX-LISTEN:{self.home}/ssh,fork", f"EXEC:{self._sshd}")
-        argv = [*daemon.enter, "--mount", "--pid", *isolated_daemon.as_user(self.home), *listen]
-        self._running.callback(steps.end, subprocess.Popen(argv, start_new_session=True))
-        until((self.home / "ssh").exists, 30, "sshd")
-
-    def kill(self):
-        self.daemon.kill()
-        self._running.close()
-
-    def close(self):
-        if self.daemon.killed:
-            self.boot()
-        self._running.close()
-
-    def labs(self):
-        return sorted(c["Names"][0][1:-3] for c in self.daemon.api.containers(all=True))
 
 
 class Week(steps.Week):
@@ -110,24 +51,9 @@ class Week(steps.Week):
 
 @pytest.fixture
 def week(cli, built):
-    steps.require_socat()
     with ExitStack() as stack:
-        root = Path(stack.enter_context(tempfile.TemporaryDirectory(dir="/var/tmp")))
-        root.chmod(0o755)
-        download = (sys.executable, "-m", "pip", "download", "-q", "--no-deps")
-        execute(*download, f"--requirement={ROOT}/requirements.lock", f"--dest={root}/wheels")
-        key = ssh_server.new_key(root / "key")
-        hosts = [Host(root / name, key, root / "wheels") for name in ("first", "second")]
-        xterm.ensure(Console(quiet=True))
-        # The hosts have no internet access, so the first one starts with what it would download.
-        for entry in (*map(builder.entry, parts(RELEASE)), rootfs_entry(), xterm.ENTRY):
-            shutil.copytree(entry.path, hosts[0].home / ".cache/labtool/parts" / entry.path.name)
-        for host in hosts:
-            host.boot()
-            stack.callback(host.close)
-        hosts[0].daemon.copy_image(node_image_tag(RELEASE, "flannel"))
-        own = CommandLine(root / "trainer", cli.cache, (sys.executable, "-m", "labtool"))
-        own.env |= {"DOCKER_HOST": f"unix://{root}/none", "LANG": "C.UTF-8"}
+        root, hosts = stack.enter_context(class_hosts.running("first", "second"))
+        own = class_hosts.trainer(root, cli.cache)
         expect.set_options(timeout=pace.scaled(180_000))
         week = Week(own, hosts, chromium(stack.enter_context(sync_playwright())), root)
         stack.callback(lambda: week.server and steps.end(week.server))
