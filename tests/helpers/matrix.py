@@ -8,16 +8,18 @@ import re
 import sys
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
-from dataclasses import astuple, dataclass, fields
+from collections.abc import Set as AbstractSet
+from dataclasses import astuple, dataclass, fields, replace
 from pathlib import Path
 
 import pytest
 
 from tests.helpers.checkout import ROOT
-from tests.plugins import groups, junit_files
+from tests.plugins import groups, junit_files, tiers
 from tests.plugins.junit_files import FAILED, SKIPPED, Result
 
 FILE = ROOT / "tests/matrix.tsv"
+NO_COMMIT = "-"
 
 
 @dataclass(frozen=True, slots=True)
@@ -28,12 +30,15 @@ class Entry:
         stack: every stack among those results.
         commit: the commit of the oldest one.
         result: `passed`, `partial (2 of 3)` or `failing (1 of 3)`, and optionally `, 1 flaky`.
+        routine_commit: the commit on which its routine tests last passed, or "-". These run for
+            each release, whereas the others may be older.
     """
 
     feature: str
     stack: str
     commit: str
     result: str
+    routine_commit: str = NO_COMMIT
 
     @property
     def is_partial(self) -> bool:
@@ -77,7 +82,17 @@ def _minor_versions(stack: str) -> str:
     return ", ".join(re.findall(r"(?:Python|Docker|Podman) \d+\.\d+", stack))
 
 
-def update(features: Mapping[str, set[str]], results: Sequence[Result]) -> list[str]:
+def _routine_commit(routine: Entry | None, old: Entry | None) -> str:
+    if not routine or routine.is_partial:
+        return old.routine_commit if old else NO_COMMIT
+    return routine.commit if routine.result.startswith("passed") else NO_COMMIT
+
+
+def update(
+    features: Mapping[str, set[str]],
+    results: Sequence[Result],
+    routine_tests: AbstractSet[str] = frozenset(),
+) -> list[str]:
     """Update the file, and return a line for each feature that has results.
 
     A pass of some tests neither confirms an earlier pass of all of them, nor clears a failure.
@@ -88,11 +103,13 @@ def update(features: Mapping[str, set[str]], results: Sequence[Result]) -> list[
         old, new = entries.get(feature), summarize(feature, tests, results)
         if not new:
             continue
+        routine = summarize(feature, tests & routine_tests, results)
         if new.is_partial and old and not old.is_partial:
             lines.append(f"{feature}: {new.result}, so it keeps its result from {old.commit}")
         else:
             entries[feature] = new
             lines.append(f"{feature}: {new.result}")
+        entries[feature] = replace(entries[feature], routine_commit=_routine_commit(routine, old))
     write(entries)
     return lines
 
@@ -103,6 +120,7 @@ class _Collector:
     def __init__(self) -> None:
         self.features: dict[str, set[str]] = defaultdict(set)
         self.tests: set[str] = set()
+        self.routine_tests: set[str] = set()
 
     @pytest.hookimpl(trylast=True)
     def pytest_collection_modifyitems(self, items: list[pytest.Item]) -> None:
@@ -110,6 +128,8 @@ class _Collector:
 
     def pytest_itemcollected(self, item: pytest.Item) -> None:
         self.tests.add(item.nodeid)
+        if tiers.tier_of(item) != tiers.RELEASE:
+            self.routine_tests.add(item.nodeid)
         for feature in groups.features_of(item):
             self.features[feature].add(item.nodeid)
 
@@ -129,7 +149,7 @@ def main() -> None:
     arguments = ["--collect-only", "-qq", "--assert=plain", str(ROOT / "tests")]
     if pytest.main(arguments, [collector]) != pytest.ExitCode.NO_TESTS_COLLECTED:
         sys.exit("error: cannot collect the tests; fix the errors above")
-    lines = update(collector.features, results)
+    lines = update(collector.features, results, collector.routine_tests)
     removed = {result.test for result in results} - collector.tests
     lines += [f"ignored {test}, which no longer exists" for test in sorted(removed)]
     print(*lines, "next: python docs/generate.py", sep="\n")  # noqa: T201 - a script

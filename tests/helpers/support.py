@@ -64,7 +64,8 @@ class Row:
         entry = entries.get(self.feature, Entry(self.feature, stack="", commit="", result=""))
         _, comma, flaky = entry.result.partition(",")
         status = self.status(entries) + comma + flaky
-        return self.configuration, status, entry.commit, self.substitute, self.limits
+        routine = "" if entry.routine_commit == matrix.NO_COMMIT else entry.routine_commit
+        return self.configuration, status, entry.commit, routine, self.substitute, self.limits
 
 
 def rows() -> list[Row]:
@@ -88,8 +89,8 @@ def table() -> str:
     """Return the matrix in Markdown."""
     entries, previous = matrix.read(), ""
     lines = [
-        "| Area | Configuration | Status | Commit | Substitute | Limits |",
-        "|--|--|--|--|--|--|",
+        "| Area | Configuration | Status | All tests | Routine tests | Substitute | Limits |",
+        "|--|--|--|--|--|--|--|",
     ]
     for row in rows():
         area, previous = row.area if row.area != previous else "", row.area

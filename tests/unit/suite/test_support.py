@@ -71,6 +71,24 @@ def test_only_a_failure_or_a_complete_run_replaces_a_result(before, after, commi
     assert matrix.read() == {"mine": entry}
 
 
+@pytest.mark.parametrize(
+    ("outcomes", "commit", "routine_commit"),
+    [
+        ({"a": "passed", "b": "passed"}, "old", "new"),
+        ({"a": "passed"}, "old", "old"),
+        ({"a": "passed", "b": "skipped"}, "old", "old"),
+        ({"variant": "passed"}, "old", "old"),
+        ({"a": "passed", "b": "failed"}, "new", ""),
+        ({"a": "passed", "b": "passed", "variant": "failed"}, "new", "new"),
+    ],
+)
+def test_matrix_shows_where_the_routine_tests_last_passed(outcomes, commit, routine_commit):
+    features, routine = {"mine": {"a", "b", "variant"}}, {"a", "b"}
+    matrix.update(features, [result(t, "passed", commit="old") for t in features["mine"]], routine)
+    matrix.update(features, [result(*run, commit="new") for run in outcomes.items()], routine)
+    assert Row("", "", "mine").cells(matrix.read())[2:4] == (commit, routine_commit)
+
+
 def test_matrix_shows_each_rows_flaky_tests_and_oldest_result(monkeypatch):
     monkeypatch.setattr(support, "rows", lambda: [Row("CNI", name, name) for name in "abc"])
     results = [
