@@ -35,7 +35,7 @@ def call(python: Python, function: Callable[..., Any], *arguments: Any) -> Any:
     return json_of(
         python(program(function, *arguments)),
         "failed to run Python as root",
-        "nodes need Python 3.8 or later, and root login or passwordless sudo",
+        "nodes need Python 3.9 or later, and root login or passwordless sudo",
         traceback=False,
     )
 
