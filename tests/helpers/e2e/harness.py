@@ -31,8 +31,8 @@ from tests.helpers.checkout import ROOT
 RELEASE = versions.RELEASES[versions.DEFAULT]
 AGNHOST = versions.images(RELEASE)["agnhost"]
 ETCD_PKI = "/etc/kubernetes/pki/etcd"
-# A shell's background jobs ignore SIGINT, and their child processes would inherit that.
-_RESET_SIGINT = ("env", "--default-signal=INT")
+# A shell's background jobs ignore SIGINT, and nohup ignores SIGHUP. Children would inherit that.
+_RESET_SIGNALS = ("env", "--default-signal=INT,HUP")
 # The typical duration of `create` on a fast host.
 USUAL_SECONDS = 6
 USUAL_SECONDS_PER_NODE = 3
@@ -173,7 +173,7 @@ class CommandLine:
         """Start a labtool command in its own process group, and write its stderr to `log`."""
         with log.open("wb") as sink:
             job = subprocess.Popen(
-                [*_RESET_SIGINT, *self.command, *args],
+                [*_RESET_SIGNALS, *self.command, *args],
                 stdin=subprocess.DEVNULL,
                 stdout=out or subprocess.DEVNULL,
                 stderr=sink,
