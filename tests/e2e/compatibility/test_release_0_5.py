@@ -9,6 +9,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from labtool.provision.artifacts.addons.addon_parts import PARTS
 from tests.helpers.checkout import ROOT
 from tests.helpers.e2e import class_hosts, earlier_releases
 from tests.helpers.e2e.class_week import LIMITS, QUOTA
@@ -86,9 +87,11 @@ def pass_step(host, lab, step):
 
 
 @pytest.fixture
-def old_class(cli, built, release, old_command, tmp_path):
+def old_class(cli, release, old_command, tmp_path):
     """A class on one host. Anna is in her second exam, and Boris is halfway through the course."""
-    with class_hosts.running("first", checkouts=(release, ROOT)) as (root, (host,)):
+    cli.run("artifacts", "build", "--addon=storage", timeout=3600)  # the labs of a course have it
+    hosts = class_hosts.running("first", checkouts=(release, ROOT), extra_parts=PARTS["storage"])
+    with hosts as (root, (host,)):
         old_cli = class_hosts.trainer(root, cli.cache, old_command)
 
         def run(*args):

@@ -76,8 +76,14 @@ class Host:
 
 
 @contextmanager
-def running(*names, checkouts=(ROOT,)):
-    """Yield a directory and running hosts, which can install the labtool of each checkout."""
+def running(*names, checkouts=(ROOT,), extra_parts=()):
+    """Yield a directory and running hosts.
+
+    Args:
+        names: The names of the hosts.
+        checkouts: The versions of labtool whose dependencies the hosts can install.
+        extra_parts: The built parts that the class needs besides those of a default lab.
+    """
     class_week.require_socat()
     with ExitStack() as stack:
         root = Path(stack.enter_context(tempfile.TemporaryDirectory(dir="/var/tmp")))
@@ -90,7 +96,8 @@ def running(*names, checkouts=(ROOT,)):
         hosts = [Host(root / name, key, wheels) for name in names]
         xterm.ensure(Console(quiet=True))
         # The hosts have no internet access, so the first one starts with what it would download.
-        for entry in (*map(builder.entry, parts(RELEASE)), rootfs_entry(), xterm.ENTRY):
+        built = map(builder.entry, (*parts(RELEASE), *extra_parts))
+        for entry in (*built, rootfs_entry(), xterm.ENTRY):
             shutil.copytree(entry.path, hosts[0].home / ".cache/labtool/parts" / entry.path.name)
         for host in hosts:
             host.boot()
