@@ -104,8 +104,10 @@ def old_class(cli, release, old_command, tmp_path):
         options = (f"--hosts={inventory}", f"--students={names}", "--accept-new", "--yes")
         run("create", "k8s", f"--for={course}", *options)
         run("assign", "basics/files")
-        for lab, step in (("k8s-1", "first"), ("k8s-1", "second"), ("k8s-2", "first")):
-            pass_step(host, lab, step)
+        for lab, steps in (("k8s-1", STEPS), ("k8s-2", STEPS[:1])):
+            host.labtool("scenario", "next", lab)  # opens the first step
+            for step in steps:
+                pass_step(host, lab, step)
         exam = ("exam", "start", f"--only={root / TASK}", "--tasks=1", "--student=Anna", "--yes")
         run(*exam)
         run("exam", "end", "--yes")
@@ -133,7 +135,7 @@ def test_class_with_hosts_from_release_0_5_keeps_its_links_progress_and_exams(cl
 
     assert "labtool class create k8s --hosts INVENTORY" in run("status").err
     containers = {container["Id"] for container in host.daemon.api.containers()}
-    run("create", "k8s", f"--hosts={old_class.inventory}")
+    run("create", "k8s", f"--hosts={old_class.inventory}", "--yes")
     assert {container["Id"] for container in host.daemon.api.containers()} == containers
 
     with serving(trainer, "k8s", log):
