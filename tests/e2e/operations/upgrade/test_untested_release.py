@@ -47,7 +47,7 @@ def copy_without_default_release(directory: Path) -> None:
 def mirror(cli: CommandLine, tmp_path: Path) -> Iterator[Upstream]:
     """Serve the default release to that copy, which has digests only for its own pins."""
     if missing_parts(RELEASE):
-        cli.run("pins", "build", timeout=5400)
+        cli.run("artifacts", "build", timeout=5400)
     copy_without_default_release(tmp_path / "source")
     upstream, shipped = Upstream(), []
     agnhost = versions.RELEASES[PREVIOUS].agnhost  # the default release's binary stands in for it
@@ -78,7 +78,7 @@ def own_labs(mirror: Upstream, tmp_path: Path, testrun_uid: str) -> Iterator[Lab
     labs = Labs(cli, f"e2e-{testrun_uid[:4]}")
     yield labs
     labs.delete_all()
-    listed = cli.run("pins", "list", "--kubernetes", RELEASE.kubernetes, "--json").data
+    listed = cli.run("artifacts", "list", "--kubernetes", RELEASE.kubernetes, "--json").data
     docker_cli("rmi", listed[-1]["path"], code=None)
     shutil.rmtree(cache)
 
@@ -87,7 +87,7 @@ def test_lab_of_an_unknown_minor_version_passes_verify_and_works_offline(
     mirror: Upstream, own_labs: Labs
 ) -> None:
     cli = own_labs.cli
-    listing = cli.run("pins", "list", "--kubernetes", RELEASE.kubernetes)
+    listing = cli.run("artifacts", "list", "--kubernetes", RELEASE.kubernetes)
     assert f"Kubernetes {RELEASE.kubernetes} is untested" in listing.err
     lab = own_labs.create("1-node", "next", "--kubernetes", RELEASE.kubernetes, timeout=900)
     recorded = lab.topology["versions"]
