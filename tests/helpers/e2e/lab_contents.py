@@ -45,7 +45,9 @@ section address ip -brief address
 section qdisc tc qdisc
 section sysctl sh -c 'sysctl net kernel.hostname 2>/dev/null | grep -v -e _count -e _key'
 section iptables sh -c 'iptables-save | grep -v "^#" | sed "s/\[.*\]$//"'
-section nft sh -c 'nft list tables; nft -s list ruleset 2>/dev/null | grep -e drop -e reject'
+# If kube-proxy starts before it has listed the ServiceCIDRs, their rule waits for its next sync.
+section nft sh -c 'nft list tables; nft -s list ruleset 2>/dev/null | grep -e drop -e reject |
+  grep -v "unallocated ClusterIPs"'
 [ ! -S /run/containerd/containerd.sock ] || {
   section image sh -c 'ctr -n k8s.io images ls -q 2>/dev/null'
   section container sh -c 'crictl ps -o json | jq -r ".containers[].labels | [.[]] | join(\" \")"'
