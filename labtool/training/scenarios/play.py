@@ -41,6 +41,12 @@ _LASTING_SECONDS = 12
 SYMPTOM_SECONDS = 150
 RESET_SECONDS = 120
 NAMESPACE_DELETION_SECONDS = 60
+# Pods need the default ServiceAccount. If the previous scenario restarted the API server, the
+# controller manager creates it only after its own restart and a new leader election.
+_CREATE_NAMESPACE = """
+kc create namespace "$NS"
+soon 90 'kc -n "$NS" get serviceaccount default' || true
+"""
 # During a CA rotation, reset would later restore files from a CA that is no longer trusted.
 CONFLICTS = (OperationKind.SCENARIO, OperationKind.ROTATION)
 # Matches scripts that use the namespace: through $NS, or through a helpers.sh function that does.
@@ -178,7 +184,7 @@ def _free_namespace(runner: ScriptRunner, scenario: Scenario) -> str:
 def _prepare(runner: ScriptRunner, scenario: Scenario, attempt: Attempt) -> Attempt:
     """Create the initial state, and record what reset must restore."""
     if scenario.has_namespace:
-        runner.run_checked(runner.topology.masters[0], 'kc create namespace "$NS"')
+        runner.run_checked(runner.topology.masters[0], _CREATE_NAMESPACE)
     if scenario.kind == "build":
         runner.run_checked(runner.nodes(scenario.begin)[0], 'mkdir -p "/srv/$NS"')
     lasting = [] if attempt.baseline else _lasting_checks(runner, scenario)

@@ -142,6 +142,15 @@ def test_reset_deletes_the_cluster_objects_of_the_task_and_keeps_others(node_lab
     assert names() == before
 
 
+def test_start_waits_for_a_controller_manager_that_lost_its_lease(node_lab: Lab) -> None:
+    """That happens if the previous scenario restarted the API server."""
+    resume = "systemd-run --on-active=30 --timer-property=AccuracySec=1 kill -CONT $pid"
+    node_lab.script("m1", f"pid=$(pidof kube-controller-manager); {resume}; kill -STOP $pid")
+    run_scenario(node_lab, "start", "permit-trusted-registries")
+    assert "pod/queued" in node_lab.kubectl("get", "pods", "--all-namespaces", "-oname").out
+    run_scenario(node_lab, "reset")
+
+
 def test_learn_responds_to_keys_and_resumes_a_scenario(ha_lab: Lab) -> None:
     """Quitting with q leaves the scenario running, and the next `learn` resumes it."""
     keys = "q quit"
