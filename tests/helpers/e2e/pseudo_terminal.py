@@ -10,7 +10,7 @@ import subprocess
 import time
 
 from tests.helpers import pace
-from tests.helpers.e2e.harness import Lab
+from tests.helpers.e2e.harness import STARTED_JOBS, Lab
 
 
 class Terminal:
@@ -20,8 +20,14 @@ class Terminal:
         self._ours, child_end = pty.openpty()
         env = {**lab.cli.env, "TERM": "xterm", "COLUMNS": "100", "LINES": "50"}
         self.child = subprocess.Popen(
-            [*lab.cli.command, *args], stdin=child_end, stdout=child_end, stderr=child_end, env=env
+            [*lab.cli.command, *args],
+            stdin=child_end,
+            stdout=child_end,
+            stderr=child_end,
+            env=env,
+            start_new_session=True,
         )
+        STARTED_JOBS.append(self.child)
         os.close(child_end)
 
     def press(self, key: str, until: str) -> str:
