@@ -305,10 +305,14 @@ def test_verify_runs_the_users_own_tests(ha_lab: Lab, tmp_path: Path) -> None:
 @pytest.mark.ha
 def test_verify_passes_checks_that_succeed_on_retry(ha_lab: Lab, tmp_path: Path) -> None:
     """A node that responds slowly while its pods start is not broken."""
-    fail_once = r"printf '#!/bin/sh\nrm $0; exit 1\n' >$0; chmod 755 $0"
-    docker_cli("exec", ha_lab.machine("m1"), "sh", "-c", fail_once, "/usr/local/sbin/kubectl")
-    drop_two_packets = f"{PRELUDE}\ndrop 'forward: udp dport 8081 quota until 90 bytes drop'"
-    ha_lab.on("m1", "bash", "-c", drop_two_packets)
+    # This kubectl fails once. Its second call is the retry, so that also ends the packet loss.
+    wrapper = """#!/bin/sh
+    mkdir /run/failed-once 2>/dev/null && exit 1
+    rm -r "$0" /run/failed-once; nft delete table ip firewall; exec kubectl "$@"
+    """
+    install = 'printf %s "$1" >"$0"; chmod 755 "$0"'
+    ha_lab.on("m1", "sh", "-c", install, "/usr/local/sbin/kubectl", wrapper)
+    ha_lab.on("m1", "bash", "-c", f"{PRELUDE}\ndrop 'forward: udp dport 8081 drop'")
     try:
         result = ha_lab.run("verify", "SKEW-KUBECTL", "V-CNI-UDP[m1>m2]", "--report", str(tmp_path))
     finally:
