@@ -86,8 +86,9 @@ def test_create_keeps_state_files_private_and_ports_on_loopback(ha_lab: Lab) -> 
 def test_create_again_changes_nothing(ha_lab: Lab) -> None:
     """Containers, certificates and keys are kept, nothing restarts, and no role runs."""
     before = state_of(ha_lab)
-    again = ha_lab.create()
-    assert "0 changed" in again.err
+    # If an earlier test changed the lab, such as its etcd members, the first one runs the roles.
+    for _ in range(2):
+        assert "0 changed" in ha_lab.create().err
     for after_create, before_create in zip(state_of(ha_lab), before, strict=True):
         assert after_create == before_create
     tasks = json.loads((ha_lab.state / "logs/tasks.json").read_text(encoding="utf-8"))

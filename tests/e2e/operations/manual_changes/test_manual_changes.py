@@ -116,6 +116,7 @@ def test_create_keeps_manually_changed_keys_and_credentials(ha_lab):
             f"""cd {K8S}/pki
             kubeadm certs renew front-proxy-client
             kubeadm certs renew scheduler.conf
+            cp -p ../admin.conf /root/admin.conf
             kubectl --kubeconfig=../admin.conf config set-credentials dev --embed-certs \\
                 --client-certificate=front-proxy-client.crt --client-key=front-proxy-client.key
             sed -i '/providers:/a\\{provider}' {ENCRYPTION}
@@ -135,7 +136,7 @@ def test_create_keeps_manually_changed_keys_and_credentials(ha_lab):
         assert lab.script("m1", renewed) == before
         assert "name: dev" in lab.on("m1", "cat", f"{K8S}/admin.conf").out
         assert differences(lab, 0)[f"{K8S}/admin.conf"]["kept"]
-        lab.script("m1", f"{local} delete secret mine")
+        lab.script("m1", f"{local} delete secret mine; mv /root/admin.conf {K8S}/admin.conf")
 
 
 @pytest.mark.release("variant")
