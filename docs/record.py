@@ -186,10 +186,12 @@ def _etcd(_: Browser) -> None:
             report = _run(
                 f"labtool etcd check --endpoints {endpoint} {tls} --skip data-consistency"
             )
+    *findings, _table, _verdict = report.strip().split("\n\n")
+    excerpt = "\n\n".join(findings)
     # The tutorial's test runs on a healthy cluster, and does not compare `console` blocks.
     sample = (
-        "This cluster has four members, which run with `--unsafe-no-fsync`:\n\n"
-        f"```console\n{report.strip()}\n```\n\n"
+        "For four members that run with `--unsafe-no-fsync`, the report begins like this:\n\n"
+        f"```console\n{excerpt}\n```\n\n"
     )
     page = _ETCD_SAMPLE.sub(lambda _: sample, _ETCD_TUTORIAL.read_text(encoding="utf-8"))
     _ETCD_TUTORIAL.write_text(page, encoding="utf-8")
