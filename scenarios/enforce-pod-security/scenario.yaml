@@ -50,7 +50,6 @@ prepare:
                 volumeMounts: [{name: cache, mountPath: /cache}]
             volumes: [{name: cache, hostPath: {path: /tmp}}]
       END
-      soon 20 kc -n "$NS" get serviceaccount default
       for pod in report:RuntimeDefault export:Unconfined; do
         kc -n "$NS" create -f - <<END
       apiVersion: v1

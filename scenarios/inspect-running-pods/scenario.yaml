@@ -33,7 +33,6 @@ prepare:
   - where: m1
     do: |
       echo "$AGNHOST" >"/srv/$NS/image"
-      soon 30 'kc -n "$NS" get serviceaccount default'
       pause=$(crictl images -o json | jq -r 'first(.images[].repoTags[] | select(contains("/pause:")))')
       cat >"/srv/$NS/run.sh" <<'END'
       echo "starting $1"

@@ -26,7 +26,6 @@ begin: m1
 prepare:
   - where: m1
     do: |
-      soon 20 kc -n "$NS" get serviceaccount default
       kc -n "$NS" run queued --image="$AGNHOST" --overrides='{"spec": {"schedulingGates": [{"name": "approval"}]}}'
 keeps: [pod/queued]
 cleanup:

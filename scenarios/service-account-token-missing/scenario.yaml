@@ -30,7 +30,6 @@ prepare:
     do: |
       kc -n "$NS" create role pods --verb=list --resource=pods
       kc -n "$NS" create rolebinding pods --role=pods --group="system:serviceaccounts:$NS"
-      soon 20 'kc -n "$NS" get serviceaccount default'
       kc -n "$NS" apply -f - <<END
       apiVersion: apps/v1
       kind: Deployment
