@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import json
-
 import pytest
 
 from tests.helpers.e2e import earlier_releases
@@ -19,7 +17,7 @@ from tests.helpers.e2e.harness import (
 pytestmark = [pytest.mark.e2e, pytest.mark.compatibility, pytest.mark.feature("labtool-0.3")]
 
 COMMIT = "0081ce4b"
-# The steps of each scenario. A step passes if the file of its name exists in /root.
+# The steps of each scenario.
 COURSE = {"short": ["only"], "long": ["first", "second"]}
 
 
@@ -69,18 +67,6 @@ def test_vm_disks_in_a_save_from_release_0_3_are_restored(labs, old_cli):
     lab.delete()
 
 
-def write_scenario(directory, title):
-    directory.mkdir(parents=True, exist_ok=True)
-    steps = []
-    for step in COURSE[directory.name]:
-        (directory / f"{step}.md").write_text(f"Create /root/{step}.")
-        (directory / f"{step}.sh").write_text(f"test -e /root/{step}")
-        steps.append({"text": f"{step}.md", "verify": f"{step}.sh"})
-    backend = {"imageid": "kubernetes-kubeadm-1node"}
-    index = {"title": title, "backend": backend, "details": {"steps": steps}}
-    (directory / "index.json").write_text(json.dumps(index))
-
-
 def on_node(lab, *argv, code=0):
     docker_cli("exec", f"{lab}-controlplane", *argv, code=code)
 
@@ -100,8 +86,8 @@ def progress(trainer_link):
 
 @pytest.fixture
 def course(tmp_path):
-    for name in COURSE:
-        write_scenario(tmp_path / "basics" / name, name)
+    for name, steps in COURSE.items():
+        earlier_releases.write_scenario(tmp_path / "basics" / name, name, steps)
     return tmp_path / "basics"
 
 
@@ -152,7 +138,7 @@ def test_class_from_release_0_3_keeps_its_links_and_course_progress(cli, old_cla
         assert progress(trainer) == (both, "basics/short", 0)
 
         cli.run("class", "create", name, "--update-course", "--yes")
-        write_scenario(course / "long", "not approved")
+        earlier_releases.write_scenario(course / "long", "not approved", COURSE["long"])
         tasks = cli.run("class", "status", name, "--json").data["tasks"]
         assert {task["title"]: task["solved"] for task in tasks} == {"short": 1, "long": 1}
         assert progress(trainer) == (both, "basics/short", 0)

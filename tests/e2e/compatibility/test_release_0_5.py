@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import os
 import shutil
 from types import SimpleNamespace
@@ -67,20 +66,6 @@ def test_running_lab_and_save_from_release_0_5_keep_working(labs, old_command, t
     lab.delete()
 
 
-def write_course(directory):
-    """Write a course with one scenario, whose steps each ask for a file."""
-    scenario = directory / "files"
-    scenario.mkdir(parents=True)
-    for step in STEPS:
-        (scenario / f"{step}.md").write_text(f"Create /root/{step}.")
-        (scenario / f"{step}.sh").write_text(f"test -e /root/{step}")
-    steps = [{"text": f"{step}.md", "verify": f"{step}.sh"} for step in STEPS]
-    backend = {"imageid": "kubernetes-kubeadm-1node"}
-    index = {"title": "Files", "backend": backend, "details": {"steps": steps}}
-    (scenario / "index.json").write_text(json.dumps(index))
-    return directory
-
-
 def pass_step(host, lab, step):
     host.labtool("shell", lab, "m1", f"touch /root/{step}")
     host.labtool("scenario", "next", lab)
@@ -99,7 +84,8 @@ def old_class(cli, release, old_command, tmp_path):
 
         (inventory := root / "hosts.ini").write_text(host.entry)
         (names := root / "names.txt").write_text("Anna\nBoris\n")
-        course = write_course(root / "basics")
+        course = root / "basics"
+        earlier_releases.write_scenario(course / "files", "Files", STEPS)
         shutil.copytree(release / "scenarios" / TASK, root / TASK)
         options = (f"--hosts={inventory}", f"--students={names}", "--accept-new", "--yes")
         run("create", "k8s", f"--for={course}", *options)

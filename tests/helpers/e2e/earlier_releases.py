@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import sys
 import sysconfig
 from pathlib import Path
@@ -52,3 +53,15 @@ def offline_with_bundle(old_lab: Lab, cli: CommandLine, directory: Path) -> Comm
     assert loaded.err.count("warning") == 1, loaded
     Path(bundle).unlink()
     return offline
+
+
+def write_scenario(directory, title, steps):
+    """Write a course's scenario. A step passes if the file of its name exists in /root."""
+    directory.mkdir(parents=True, exist_ok=True)
+    for step in steps:
+        (directory / f"{step}.md").write_text(f"Create /root/{step}.")
+        (directory / f"{step}.sh").write_text(f"test -e /root/{step}")
+    details = {"steps": [{"text": f"{step}.md", "verify": f"{step}.sh"} for step in steps]}
+    backend = {"imageid": "kubernetes-kubeadm-1node"}
+    index = {"title": title, "backend": backend, "details": details}
+    (directory / "index.json").write_text(json.dumps(index))
