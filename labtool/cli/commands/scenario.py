@@ -7,6 +7,7 @@ Killercoda's format, which `_course.Player` runs. An attempt is the stored state
 
 from __future__ import annotations
 
+import os
 import shlex
 import shutil
 import time
@@ -25,7 +26,7 @@ from labtool.console import Console, table
 from labtool.errors import SpecError, UsageError
 from labtool.model.kubeconfig import user_config
 from labtool.model.plan.topology import Topology
-from labtool.model.state.lab import published_kubeconfig
+from labtool.model.state.lab import directory_names, published_kubeconfig
 from labtool.paths import asset
 from labtool.training.challenges import history
 from labtool.training.challenges import play as challenge_play
@@ -113,10 +114,19 @@ def _reject_course_options(**options: object) -> None:
         )
 
 
+def _require_course_path(path: Path) -> None:
+    """Fail if the path is missing. The other subcommands take a lab's name in its position."""
+    if os.path.exists(path):  # noqa: PTH110 - Path.exists raises an error for a name that is too long
+        return
+    is_lab = str(path) in directory_names()
+    raise UsageError(
+        f"the course directory {str(path)!r} does not exist",
+        next_step=f"labtool scenario list --lab {path}" if is_lab else "labtool scenario list",
+    )
+
+
 @command.command("list")
-@click.argument(
-    "course", metavar="[DIR]", required=False, type=click.Path(exists=True, path_type=Path)
-)
+@click.argument("course", metavar="[DIR]", required=False, type=click.Path(path_type=Path))
 @exam_option()
 @series_option
 @click.option("--challenges", is_flag=True, help="Show your challenges and time by area instead.")
@@ -146,6 +156,7 @@ def list_(  # noqa: PLR0913 - one per option
     if course and lab:
         raise UsageError("--lab does not apply to a course", next_step="omit --lab")
     if course:
+        _require_course_path(course)
         _course.list_course(console, course, as_json=as_json)
         return
     certification = series or certification

@@ -78,6 +78,17 @@ def test_list_for_a_lab_omits_unsupported_scenarios(monkeypatch, tmp_path):
 
 
 @pytest.mark.parametrize(
+    ("argument", "advice"),
+    [("small", "list --lab small"), ("missing", "list"), ("x" * 5000, "list")],
+    ids=["lab", "directory", "long name"],
+)
+def test_list_suggests_the_option_if_it_gets_the_name_of_a_lab(monkeypatch, argument, advice):
+    monkeypatch.setattr("labtool.cli.commands.scenario.directory_names", lambda: ["small"])
+    result = CliRunner().invoke(command, ["list", argument], obj=Console())
+    assert result.exception.next_step == f"labtool scenario {advice}"
+
+
+@pytest.mark.parametrize(
     ("script", "expected"),
     [
         ("capability_names 0000000000003001", "CHOWN, NET_ADMIN, NET_RAW"),
