@@ -207,8 +207,12 @@ def test_inventory_status_names_an_unreachable_node_and_an_unknown_load_balancer
 
 
 def test_inventory_status_lists_the_nodes_that_the_inventory_lacks(kubeadm_lab, run):
-    status = run(kubeadm_lab, "status", groups={"control_plane": MASTERS}, code=0).data
-    assert status["causes"] == []
+    def without_causes():
+        status = run(kubeadm_lab, "status", groups={"control_plane": MASTERS}, code=0).data
+        return not status["causes"] and status
+
+    # If an earlier test restarted the API servers, a scheduler can become unready afterwards.
+    status = until(without_causes, 120, "the cluster is healthy")
     assert "the files and processes of w1" in status["not_observed"]
 
 
