@@ -1,4 +1,4 @@
-"""Renews and reissues certificates and kubeconfigs with kubeadm. It never creates a CA."""
+"""Renews and reissues certificates and kubeconfigs. It never creates a CA."""
 
 from __future__ import annotations
 
@@ -22,6 +22,8 @@ from labtool.diagnosis.root_cause.clues.credentials import chain_of, issuing_ca,
 from labtool.diagnosis.root_cause.clues.node_view import NodeView
 from labtool.diagnosis.root_cause.model import API, CONTROLLER_MANAGER, ETCD, KUBELET, SCHEDULER
 from labtool.diagnosis.root_cause.parts import HOME_KUBECONFIG, address_of, certificates_dir
+from labtool.model.pki.cert_specs import kubelet_serving_leaf
+from labtool.model.pki.certificates import LEAF_LIFE
 from labtool.model.spec.networks import host_port
 
 _CERTIFICATES = (
@@ -46,8 +48,8 @@ def reissue(view: NodeView, path: str) -> Action | None:
     """Return the action that replaces a credential, or None if the file is not a known one."""
     if path in {view.layout.kubelet_kubeconfig, _KUBELET_CLIENT}:
         return _bootstrap_kubelet(view)
-    if path in _KUBELET_SERVER:  # the kubelet signs this certificate itself
-        return Action(view.name, (set_aside(*_KUBELET_SERVER),), restarts=(KUBELET,))
+    if path in _KUBELET_SERVER:
+        return _replace_kubelet_server(view, path)
     if path == HOME_KUBECONFIG:
         return Action(view.name, cleanup=(set_aside(path), f"install -D -m 600 {_ADMIN} {path}"))
     if not _kubeadm_name(view, path):
@@ -153,12 +155,61 @@ def _with_kubeadm(view: NodeView, path: str, *commands: str) -> Action:
     )
 
 
-def _bootstrap_kubelet(view: NodeView) -> Action:
-    """Give the kubelet a temporary credential, with which it requests its own certificate."""
+def _signer(view: NodeView) -> NodeView:
+    """Return a control-plane node that can sign with the cluster CA."""
     signers = (v for v in (view, *view.peers) if API in v.components and _can_sign(v, "ca.crt"))
     signer = next(signers, None)
     if signer is None:
         raise NoRepairError("no reachable node has the CA's key, so it cannot sign a certificate")
+    return signer
+
+
+def _replace_kubelet_server(view: NodeView, path: str) -> Action:
+    """Replace the kubelet's serving certificate and its key."""
+    # The kubelet creates a self-signed certificate only if its configuration names no file.
+    if KUBELET not in view.readers(path):
+        return Action(view.name, (set_aside(*_KUBELET_SERVER),), restarts=(KUBELET,))
+    if not view.topology.owns_pki:
+        raise NoRepairError(f"the kubelet does not create {path}. Get a new one from its issuer")
+    certificate, key = _KUBELET_SERVER
+    signer = _signer(view)
+    return Action(
+        view.name,
+        source=Step(signer.name, (_sign_kubelet_server(view, signer),), output_to=view.name),
+        guards=(f"openssl x509 -noout -in {RECEIVED}",),
+        commands=(
+            set_aside(certificate, key),
+            f"openssl x509 -in {RECEIVED} -out {certificate}",
+            f"openssl pkey -in {RECEIVED} -out {key}",
+            f"rm {RECEIVED}",
+        ),
+        restarts=(KUBELET,),
+    )
+
+
+def _sign_kubelet_server(view: NodeView, signer: NodeView) -> str:
+    """Return the command that prints a new key and certificate. kubeadm has no phase for them."""
+    leaf = kubelet_serving_leaf(view.name, view.node.addresses)
+    names = (f"DNS:{view.name}", *(f"IP:{address}" for address in view.node.addresses))
+    extensions = (
+        "basicConstraints=critical,CA:FALSE",
+        "keyUsage=critical,digitalSignature,keyEncipherment",
+        "extendedKeyUsage=serverAuth",
+        f"subjectAltName={','.join(names)}",
+    )
+    ca = f"{certificates_dir(signer.topology, signer.node)}/ca"
+    return command(
+        *("openssl", "req", "-x509", "-config", "/dev/null", "-days", str(LEAF_LIFE.days)),
+        *("-CA", f"{ca}.crt", "-CAkey", f"{ca}.key"),
+        *("-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-noenc", "-keyout", "-"),
+        *("-subj", f"/O={leaf.organization}/CN={leaf.common_name}"),
+        *(word for extension in extensions for word in ("-addext", extension)),
+    )
+
+
+def _bootstrap_kubelet(view: NodeView) -> Action:
+    """Give the kubelet a temporary credential, with which it requests its own certificate."""
+    signer = _signer(view)
     identity = ("--org=system:nodes", f"--client-name=system:node:{view.name}")
     sign = kubeadm.phase("kubeconfig", "user", *identity, "--validity-period=24h")
     if view.layout.local_api:

@@ -87,6 +87,28 @@ def test_certificate_is_not_moved_away_without_the_key_of_its_ca():
     assert "m2 has no valid ca.crt with its key" in first_cause(recording).repair.notes[0]
 
 
+def test_serving_certificate_that_the_kubelet_does_not_create_is_signed_by_the_ca():
+    signing, installation = first_cause(load("kubelet-serving-cert-empty")).repair.steps
+    assert (signing.node, signing.output_to, installation.node) == ("m1", "w1", "w1")
+    assert "-CA /etc/kubernetes/pki/ca.crt" in signing.commands[-1]
+    assert "subjectAltName=DNS:w1,IP:" in signing.commands[-1]
+
+
+@pytest.mark.parametrize("is_configured", [False, True])
+def test_serving_certificate_is_moved_away_only_if_the_kubelet_creates_it(is_configured):
+    recording, path = load("kubeadm-cluster-dns-wrong"), "/var/lib/kubelet/pki/kubelet.crt"
+    if is_configured:
+        config = "/var/lib/kubelet/config.yaml"
+        edit(recording, "w1", config, "clusterDNS:", f"tlsCertFile: {path}\nclusterDNS:")
+    views = node_views(recording.cluster(), Observation.from_dict(recording.observation))
+    view = next(view for view in views if view.name == "w1")
+    if is_configured:
+        with pytest.raises(NoRepairError, match="Get a new one from its issuer"):
+            files.restore(view, path)
+    else:
+        assert files.restore(view, path).restarts == ("kubelet",)
+
+
 def test_new_certificate_has_the_address_of_a_changed_service_cidr():
     script = first_cause(load("kubeadm-service-range-changed")).repair.script
     assert '"certSANs":["10.100.0.1","10.96.0.1"]' in script
