@@ -26,6 +26,11 @@ from labtool.model.plan.node_layout import common_api
 from labtool.node_scripts.config_redaction import redact_file
 
 _RBAC = "rbac.authorization.k8s.io"
+_AUTO_APPROVAL = "clusterrolebinding/kubeadm:node-autoapprove-"
+_AUTO_APPROVAL_NOTE = (
+    "This turns on the automatic approval of nodes' certificates, as kubeadm does. "
+    "If you had turned it off, omit the lines with kubeadm:node-autoapprove."
+)
 
 
 def back_up(name: str) -> str:
@@ -100,6 +105,8 @@ def restore(view: NodeView, remedy: RestoreObject) -> Action:
         action = _from_kubeadm(view, name)
     else:
         action = _undo_edit(view, name, remedy.field or "")
+    if name.startswith(_AUTO_APPROVAL):
+        action = replace(action, notes=(*action.notes, _AUTO_APPROVAL_NOTE))
     changed = (
         Setting(_shown(new), _shown(old), object=name, field=path)
         for path, old, new in facts["fields"]

@@ -49,6 +49,7 @@ def targets(explanation: Explanation, clues: Sequence[Clue]) -> list[Target]:
     """
     blamed = _blamed(explanation, clues)
     blamed += [clue for clue in clues if any(_is_same_fault(clue, other) for other in blamed)]
+    blamed += _bindings_deleted_with(blamed, clues)
     errors = " ".join(quote.text for quote in explanation.errors)
     selected: list[Target] = []
     for clue in blamed:
@@ -58,6 +59,23 @@ def targets(explanation: Explanation, clues: Sequence[Clue]) -> list[Target]:
     _require_no_prior_decision(selected, clues)
     broken = {part.node for part in explanation.parts}
     return sorted(selected, key=lambda target: (target.node not in broken, target.node))
+
+
+def _bindings_deleted_with(blamed: Sequence[Clue], clues: Sequence[Clue]) -> list[Clue]:
+    """Return all deleted ClusterRoleBindings, if several components have lost theirs.
+
+    Without kubeadm's bindings, nothing fails until a node joins or renews its certificate. Some
+    clusters lack them deliberately, so they are restored only after such a bulk deletion.
+    """
+    affected = {clue.parts for clue in blamed if _is_deleted_binding(clue)}
+    return list(filter(_is_deleted_binding, clues)) if len(affected) > 1 else []
+
+
+def _is_deleted_binding(clue: Clue) -> bool:
+    match clue.remedy:
+        case RestoreObject(name=name, field=None):
+            return name.startswith("clusterrolebinding/")
+    return False
 
 
 def _require_no_prior_decision(selected: Sequence[Target], clues: Sequence[Clue]) -> None:

@@ -84,6 +84,9 @@ flags_by_image:
 # The objects that a cluster needs if it runs a component.
 objects:
   kubelet:
+    - clusterrolebinding/kubeadm:get-nodes
+    - clusterrolebinding/kubeadm:kubelet-bootstrap
+    - clusterrolebinding/kubeadm:node-autoapprove-bootstrap
     - clusterrolebinding/kubeadm:node-autoapprove-certificate-rotation
   kube-scheduler: [clusterrole/system:kube-scheduler, clusterrolebinding/system:kube-scheduler]
   kube-controller-manager:
@@ -103,6 +106,7 @@ objects:
     - clusterrole/system:coredns
     - clusterrolebinding/system:coredns
   flannel: [clusterrole/flannel, clusterrolebinding/flannel]
+  kube-network-policies: [clusterrolebinding/kube-network-policies]
 # More objects, with the first release of each branch that creates them. Later branches always do.
 objects_since:
   clusterrolebinding/kubeadm:cluster-admins: [v1.29.0]
@@ -163,11 +167,20 @@ roles:
 # The role of each ClusterRoleBinding, and the kind and name of its subject.
 bindings:
   flannel: [flannel, ServiceAccount, flannel]
+  kube-network-policies: [kube-network-policies, ServiceAccount, kube-network-policies]
   system:coredns: ["system:coredns", ServiceAccount, coredns]
   kubeadm:node-proxier: ["system:node-proxier", ServiceAccount, kube-proxy]
   kubeadm:cluster-admins: [cluster-admin, Group, "kubeadm:cluster-admins"]
   kubeadm:apiserver-kubelet-client:
     ["system:kubelet-api-admin", User, kube-apiserver-kubelet-client]
+  kubeadm:get-nodes:
+    ["kubeadm:get-nodes", Group, "system:bootstrappers:kubeadm:default-node-token"]
+  kubeadm:kubelet-bootstrap:
+    ["system:node-bootstrapper", Group, "system:bootstrappers:kubeadm:default-node-token"]
+  kubeadm:node-autoapprove-bootstrap:
+    - system:certificates.k8s.io:certificatesigningrequests:nodeclient
+    - Group
+    - system:bootstrappers:kubeadm:default-node-token
   kubeadm:node-autoapprove-certificate-rotation:
     ["system:certificates.k8s.io:certificatesigningrequests:selfnodeclient", Group, "system:nodes"]
 # The defaults of those settings of containerd that can keep all pods from starting.

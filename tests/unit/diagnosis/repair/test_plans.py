@@ -122,6 +122,17 @@ def test_all_bindings_that_components_need_are_restored_before_any_of_them_is_aw
     assert causes[1].repair.notes == ("the repair above also covers this",)
 
 
+@pytest.mark.parametrize("kept", [(), ("node-proxier", "coredns", "kubelet-client")])
+def test_approval_of_node_certificates_is_restored_only_after_a_bulk_deletion(kept):
+    recording = load("kubeadm-all-clusterrolebindings-deleted")
+    for obj in recording.observation["api"]["objects"]:
+        obj["deleted"] = obj["deleted"] and not obj["name"].endswith(kept)
+    repair = first_cause(recording).repair
+    assert '"name": "flannel"' in repair.script
+    assert ("node-autoapprove-certificate-rotation" in repair.script) == (not kept)
+    assert any("automatic approval" in note for note in repair.notes) == (not kept)
+
+
 @pytest.mark.parametrize("other", ["service", "interface"])
 def test_dns_address_that_something_else_serves_is_no_fault(other):
     recording = load("kubeadm-kube-dns-service-recreated")

@@ -1853,6 +1853,8 @@
     run: |
       export KUBECONFIG=/etc/kubernetes/super-admin.conf
       kubectl --request-timeout=8s delete --raw /apis/rbac.authorization.k8s.io/v1/clusterrolebindings > /dev/null
+      # Over SSH, labtool does not know the lab's NetworkPolicy controller, so it keeps its binding.
+      kubectl --request-timeout=8s create clusterrolebinding kube-network-policies --clusterrole=kube-network-policies --serviceaccount=kube-system:kube-network-policies
       kubectl --request-timeout=8s create clusterrolebinding kubeadm:cluster-admins --clusterrole=cluster-admin --group=kubeadm:cluster-admins
       crictl stop $(crictl ps -q --name kube-apiserver) || true
       for i in $(seq 60); do kubectl --request-timeout=8s get clusterrolebinding system:kube-scheduler && break; sleep 2; done
