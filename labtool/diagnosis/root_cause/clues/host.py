@@ -57,7 +57,11 @@ def _host_name(view: NodeView) -> Iterator[Clue]:
 
 
 def _keep_node_name(view: NodeView) -> remedies.Remedy:
-    """Give the kubelet its former name. The host keeps the name that the user chose."""
+    """Give the kubelet its former name. Outside a lab, the host keeps the user's new name."""
+    if view.topology.is_lab:  # verify requires the planned host name
+        rename = ("hostname", view.node.effective_hostname)
+        persist = ("sh", "-c", "hostname >/etc/hostname")
+        return remedies.Run((rename, persist), saves=("/etc/hostname",), restarts=(KUBELET,))
     flag = remedies.Flag("--hostname-override", view.name)
     return remedies.Correct("/var/lib/kubelet/kubeadm-flags.env", flag)
 

@@ -6,9 +6,10 @@ from dataclasses import replace
 import pytest
 
 from labtool import paths
-from labtool.diagnosis.repair import files, script, sed
+from labtool.diagnosis.repair import files, remedies, script, sed
 from labtool.diagnosis.repair.model import NoRepairError, Setting, Step, command
 from labtool.diagnosis.root_cause import display, examine
+from labtool.diagnosis.root_cause.clues import host
 from labtool.diagnosis.root_cause.clues.node_view import node_views
 from labtool.diagnosis.root_cause.observation import Observation
 from tests.helpers.recordings import DIRECTORY, SUFFIX, Recording, accidents
@@ -107,6 +108,15 @@ def test_serving_certificate_is_moved_away_only_if_the_kubelet_creates_it(is_con
             files.restore(view, path)
     else:
         assert files.restore(view, path).restarts == ("kubelet",)
+
+
+def test_lab_gets_its_host_name_back_but_an_own_cluster_keeps_the_new_one():
+    assert "\nhostname m2\n" in first_cause(load("hostname-changed")).repair.script
+    recording = load("kubeadm-cluster-dns-wrong")
+    recording.observation["nodes"]["w1"]["hostname"] = "renamed"
+    views = node_views(recording.cluster(), Observation.from_dict(recording.observation))
+    (clue,) = (c for view in views for c in host.clues(view) if "host name" in c.what)
+    assert clue.remedy.correction == remedies.Flag("--hostname-override", "w1")
 
 
 def test_new_certificate_has_the_address_of_a_changed_service_cidr():
