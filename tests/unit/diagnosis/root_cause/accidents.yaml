@@ -2461,6 +2461,10 @@
   lab: 1-master-1-worker
   harmless: false
   steps:
+  - node: w1
+    run: |
+      # Start with low addresses, so that a few new pods reach them, even on a lab that has been used.
+      rm -f /var/lib/cni/networks/*/last_reserved_ip.*
   - node: m1
     run: |
       for n in 1 2 3; do
