@@ -49,6 +49,7 @@ def targets(explanation: Explanation, clues: Sequence[Clue]) -> list[Target]:
     """
     blamed = _blamed(explanation, clues)
     blamed += [clue for clue in clues if any(_is_same_fault(clue, other) for other in blamed)]
+    blamed += [clue for clue in clues if any(_is_same_file(clue, other) for other in blamed)]
     blamed += _bindings_deleted_with(blamed, clues)
     errors = " ".join(quote.text for quote in explanation.errors)
     selected: list[Target] = []
@@ -153,6 +154,15 @@ def _is_same_fault(clue: Clue, blamed: Clue) -> bool:  # noqa: PLR0911 - one cas
         case Restore() | Revert(), Restore() | Revert():
             return clue.weight > Weight.CHANGE and clue.parts == blamed.parts
     return False
+
+
+def _is_same_file(clue: Clue, blamed: Clue) -> bool:
+    """Return whether a file that must be restored is unusable on another node too.
+
+    The sentences can differ, as for copies of one certificate that lack each node's own address.
+    """
+    is_restored = isinstance(blamed.remedy, Restore) and clue.remedy == blamed.remedy
+    return is_restored and clue.weight > Weight.CHANGE
 
 
 def _resolved(clue: Clue, clues: Sequence[Clue], errors: str) -> list[Remedy]:

@@ -119,6 +119,14 @@ def test_lab_gets_its_host_name_back_but_an_own_cluster_keeps_the_new_one():
     assert clue.remedy.correction == remedies.Flag("--hostname-override", "w1")
 
 
+def test_certificates_that_were_copied_to_two_nodes_are_reissued_on_both():
+    steps = first_cause(load("etcd-certs-copied-from-first-master")).repair.steps
+    assert [step.node for step in steps] == ["m2", "m3"]
+    for step in steps:
+        phases = [line.split()[4] for line in step.commands if "phase certs" in line]
+        assert sorted(phases) == ["etcd-peer", "etcd-server"]
+
+
 def test_new_certificate_has_the_address_of_a_changed_service_cidr():
     script = first_cause(load("kubeadm-service-range-changed")).repair.script
     assert '"certSANs":["10.100.0.1","10.96.0.1"]' in script
