@@ -36,7 +36,7 @@ build_ignore:
   - tests
   - venv
   # Everything in labtool/ except the add-ons' manifests, and collections/, which the symlinks
-  # plugins and meta point into.
+  # plugins and meta/* point into.
   - labtool/[!ac]*
   - labtool/a[!d]*
   - labtool/addons/*.py

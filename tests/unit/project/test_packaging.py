@@ -7,6 +7,7 @@ import shutil
 import subprocess
 import sys
 import sysconfig
+import tarfile
 import zipfile
 from pathlib import Path
 
@@ -79,6 +80,9 @@ def test_ansible_galaxy_builds_a_complete_collection(project: Path, tmp_path: Pa
     ansible("galaxy", "collection", "build", f"--output-path={tmp_path}", cwd=project)
     ansible("galaxy", "collection", "install", "--offline", f"labtool-node-{__version__}.tar.gz")
     installed = tmp_path / "collections/ansible_collections/labtool/node"
+    # ansible-galaxy reads this path in the archive, where it cannot follow a link to a directory.
+    with tarfile.open(tmp_path / f"labtool-node-{__version__}.tar.gz") as archive:
+        assert b"requires_ansible" in archive.extractfile("meta/runtime.yml").read()
 
     def files(root: Path) -> set[Path]:
         return {p.relative_to(root) for p in root.rglob("*") if "__pycache__" not in p.parts}

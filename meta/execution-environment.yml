@@ -1,0 +1,1 @@
+../labtool/collections/ansible_collections/labtool/node/meta/execution-environment.yml
