@@ -36,7 +36,10 @@ from labtool.diagnosis.root_cause.observation import Instance, Observation
 from labtool.model.plan.components import RunsAs
 from labtool.model.plan.topology import Topology
 
-_UNCONFIRMED = "No error confirms this cause. If the repair does not help, restore its backup."
+_UNCONFIRMED = (
+    "No log names this cause, so it is not certain. The commands back up what they change, and "
+    "print where."
+)
 _REJECTED_POD = "Error creating: "
 _WORKLOADS = (RunsAs.DAEMON_SET, RunsAs.DEPLOYMENT)
 # A file that was edited by hand can have any structure.

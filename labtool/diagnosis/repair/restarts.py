@@ -86,7 +86,7 @@ def reconnect_kubelet(view: NodeView, repaired: Collection[str]) -> Iterator[str
     is_local = any(f"//{view.node.url_host}:" in url for url in kubeconfig.get("servers", ()))
     was_down = not view.facts.process(API)
     if API in repaired and KUBELET not in repaired and is_local and was_down:
-        yield "systemctl restart kubelet  # it would see no new pods for up to a minute"
+        yield "systemctl restart kubelet  # otherwise it ignores new pods for up to a minute"
         yield from wait(view, [KUBELET], (), has_quorum=True)
 
 

@@ -14,8 +14,10 @@ from labtool.diagnosis.root_cause.localization import BrokenPart, localize
 from labtool.diagnosis.root_cause.model import (
     HOST,
     NODE,
+    Cause,
     CheckResults,
     Clue,
+    Confidence,
     Diagnosis,
     Facts,
     Kind,
@@ -66,7 +68,16 @@ def diagnose(
     causes = messages.to_causes(topology, explanations, facts)
     if not has_passed:
         causes = quorum_loss.put_first(topology, observation, causes)
-    return Diagnosis(without_repeated_scripts(causes), _notes(topology, observation, unused))
+    notes = (*_caveats(topology, observation, causes), *_notes(topology, observation, unused))
+    return Diagnosis(without_repeated_scripts(causes), notes)
+
+
+def _caveats(topology: Topology, observation: Observation, causes: Sequence[Cause]) -> list[Note]:
+    """Warn if an unconfirmed cause may be the very repair that has just ended an API outage."""
+    api_uptime = symptoms.reconnecting_seconds(observation)
+    if not api_uptime or all(cause.confidence is Confidence.CONFIRMED for cause in causes):
+        return []
+    return [messages.reconnecting(topology, api_uptime)]
 
 
 def _notes(

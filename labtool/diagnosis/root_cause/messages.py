@@ -314,6 +314,15 @@ def unobserved(topology: Topology, node: str, reason: str) -> Note:
     return Note("warning", what, commands.shell(topology, node, "uptime"))
 
 
+def reconnecting(topology: Topology, api_uptime: float) -> Note:
+    """Say that a cause may be only the aftermath of an API outage."""
+    what = (
+        f"the API server started {format_duration(api_uptime)} ago, and its clients can need two "
+        "minutes to reconnect; check again before you change anything"
+    )
+    return Note("warning", what, f"labtool status {topology.selector}")
+
+
 # --- describing a cause ----------------------------------------------------------------------
 
 

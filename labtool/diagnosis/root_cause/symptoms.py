@@ -55,6 +55,8 @@ _SETTLE_SECONDS = 45
 _LEASE_SECONDS = 30
 # How long a candidate may need to take an expired Lease, and a leader to process an object.
 _WORK_SECONDS = 10
+# A client backs off for up to a minute, and a scheduler then waits for its Lease and its probes.
+_RECONNECT_SECONDS = 120
 # A container that keeps running for this time after it became active has stopped crashing.
 _STABLE_SECONDS = 5
 
@@ -120,6 +122,17 @@ def of_changes(clues: Iterable[Clue], observation: Observation) -> Iterator[Symp
             yield _symptom(
                 f"{name} is running, but requests fail", Kind.REJECTED, part, error=error
             )
+
+
+def reconnecting_seconds(observation: Observation) -> float:
+    """Return how long the API has been back if its clients may still be reconnecting, or else 0."""
+    if not observation.api or observation.api.error:
+        return 0
+    uptime = max(_uptimes(observation, API))
+    oldest_client = max(max(_uptimes(observation, name)) for name in (*ELECTED, PROXY))
+    # In a new or restarted cluster, the clients start with the API server and have no back-off.
+    had_outage = oldest_client > uptime + _START_SECONDS
+    return uptime if had_outage and uptime < _RECONNECT_SECONDS else 0
 
 
 def _symptom(

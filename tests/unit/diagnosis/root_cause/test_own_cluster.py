@@ -478,3 +478,17 @@ def test_empty_signing_flags_are_edits_unless_the_ca_is_external(key_matches, no
     file = node["files"]["/etc/kubernetes/manifests/kube-controller-manager.yaml"]
     file["text"] = re.sub(r"(--cluster-signing-\w+-file=).*", r"\1", file["text"])
     assert len(status(recording).notes) == notes
+
+
+@pytest.mark.parametrize("name", ["api-back-for-seconds", "api-back-for-a-minute"])
+def test_status_advises_waiting_only_while_clients_reconnect_to_a_repaired_api(name):
+    recording = load(f"repaired/{name}")
+    (note,) = status(recording).notes
+    assert "check again before you change anything" in note.what
+    assert note.command == "labtool status -i hosts.ini"
+
+    recording.observation["nodes"]["m1"]["components"]["kube-apiserver"]["process"]["started"] -= (
+        120
+    )
+    assert status(recording).causes
+    assert not status(recording).notes
