@@ -44,6 +44,11 @@ def as_dict(exam: Exam, lab: str) -> dict[str, Any]:
     }
 
 
+def _missed(exam: Exam) -> str:
+    count = len(exam.tasks) - len(exam.results)
+    return f"Tasks not attempted, which earn no points: {count}" if count else ""
+
+
 def as_text(exam: Exam, language: str) -> Text:
     """Format each task's score, its failing checks and its explanation for the terminal."""
     text = Text()
@@ -60,9 +65,8 @@ def as_text(exam: Exam, language: str) -> Text:
             text.append(f"     {failure}\n")
         if not has_full_score:
             text.append(f"     {scenario.explanation.in_language(language).strip()}\n", style="dim")
-    missed = len(exam.tasks) - len(exam.results)
-    if missed:
-        text.append(f"     Tasks not attempted: {missed}\n")
+    if missed := _missed(exam):
+        text.append(f"{missed}\n")
     if exam.caveat:
         text.append(f"{exam.caveat}\n", style="yellow")
     name = exam.certification.upper()
@@ -75,7 +79,14 @@ def documents(exam: Exam, lab: str, language: str) -> tuple[str, str]:
     domains: dict[str, list[TaskGrade]] = {}
     for result in exam.results:
         domains.setdefault(result.scenario.topic(exam.certification), []).append(result)
-    page = pages.render("score.html.j2", exam=exam, lab=lab, language=language, domains=domains)
+    page = pages.render(
+        "score.html.j2",
+        exam=exam,
+        lab=lab,
+        language=language,
+        domains=domains,
+        missed=_missed(exam),
+    )
     return json.dumps(as_dict(exam, lab)) + "\n", page
 
 

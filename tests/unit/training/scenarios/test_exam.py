@@ -434,6 +434,7 @@ def test_exam_score_report_ignores_late_tasks_explains_failures_and_escapes_html
     _, page = score.write(replace(exam, results=(bad,)), "3-master", "ru", tmp_path / "out")
     text = page.read_text(encoding="utf-8")
     assert "&lt;script&gt;" in text
+    assert "Tasks not attempted, which earn no points: 1" in text
     assert "<script>" not in text
     assert SERVICE.title.ru in text
 
