@@ -105,6 +105,19 @@ def _running_scenario(topology: Topology) -> Attempt:
     return attempts.require_ready(topology)
 
 
+def _player(
+    console: Console, lab: str | None, timeout: int | None, *, as_json: bool
+) -> _course.Player:
+    """Return the player of the lab's course scenario. Fails if the lab runs an exam instead."""
+    topology, provider = _labs.find(lab)
+    if exam.is_running(topology.name) and not course_attempts.current(topology.name):
+        raise UsageError(
+            f"lab {topology.name} is running an exam, whose tasks have no steps",
+            next_step=f"labtool exam open {topology.name}",
+        )
+    return _course.Player(console, Runner(topology, provider, timeout), as_json)
+
+
 def _reject_course_options(**options: object) -> None:
     """Fail if an option that applies only to courses was given for another scenario."""
     if given := [name for name, value in options.items() if value]:
@@ -277,7 +290,7 @@ def next_(
 
     Checks the current step first, and exits with code 1 if it does not pass.
     """
-    return _course.Player(console, Runner(*_labs.find(lab), timeout), as_json).advance(skip=skip)
+    return _player(console, lab, timeout, as_json=as_json).advance(skip=skip)
 
 
 @command.command()
@@ -289,8 +302,8 @@ def next_(
 def show(
     console: Console, lab: str | None, step: str | None, timeout: int | None, *, as_json: bool
 ) -> None:
-    """Show the current step of a course's scenario, or go to another one."""
-    _course.Player(console, Runner(*_labs.find(lab), timeout), as_json).show(step)
+    """Show the current step of a lesson or a course, or go to another one."""
+    _player(console, lab, timeout, as_json=as_json).show(step)
 
 
 @command.command()

@@ -117,8 +117,8 @@ def check_cpus(lab: Topology, count: int, cpus: int) -> Finding:
     idle = sum(_IDLE_CORES[node.role] for node in lab.nodes)
     working = idle + _WORK_CORES
     text = (
-        f"{counted(cpus, 'core')} available; {counted(count, 'lab')} need {count * idle:.1f} when "
-        f"idle and {count * working:.1f} under load"
+        f"{counted(cpus, 'core')} available; the load of {counted(count, 'lab')} is "
+        f"{count * idle:.1f} cores when idle, and {count * working:.1f} while students work"
     )
     if count * working <= cpus or not cpus:
         return Finding(Level.OK, "cpus", text)

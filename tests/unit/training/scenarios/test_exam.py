@@ -204,6 +204,15 @@ def test_exam_start_recovers_from_interruption_but_rejects_a_running_exam(
     assert "next: labtool exam end 3-master" in capsys.readouterr().err
 
 
+@pytest.mark.parametrize("verb", ["show", "next"])
+def test_command_for_a_lesson_suggests_the_open_task_of_an_exam(verb, monkeypatch, capsys):
+    desk = FakeExam(monkeypatch, SERVICE)
+    desk.begin()
+    monkeypatch.setattr(_labs, "find", lambda _: (desk.lab, desk.provider))
+    assert cli.run(["scenario", verb]) == 2
+    assert "next: labtool exam open 3-master" in capsys.readouterr().err
+
+
 def test_failed_exam_start_does_not_reset_the_running_scenario(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
