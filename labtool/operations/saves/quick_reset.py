@@ -33,6 +33,8 @@ _LAG_SECONDS, _LAG_AFTER_RESTART_SECONDS = 4, 15
 _LAG_ROUNDS = 3
 # After an API server was down, its clients back off for this long before they watch it again.
 _RECONNECT_SECONDS = 45
+# A leader that has not renewed its Lease for this long has lost it.
+_LEASE_SECONDS = 15
 _PROXY_POD = "kube-system/kube-proxy-"
 
 
@@ -171,6 +173,18 @@ def _stale_leases(
                     yield key
 
 
+def _held_leader_leases(saved: Objects, patience: int) -> list[str]:
+    """Return the keys of the leader Leases that had a holder when the objects were read."""
+    renewals = {
+        key: stored_objects.renew_time(value)
+        for key, value in saved.values.items()
+        if resource(key) == "leases"
+    }
+    expiry = max(renewals.values(), default=0) - _LEASE_SECONDS * patience
+    endings = tuple(f"/leases/kube-system/{name}" for name in ELECTED)
+    return [key for key, renewed in renewals.items() if key.endswith(endings) and renewed > expiry]
+
+
 @dataclass(slots=True)
 class _Comparison:
     """Compares a reverted lab with its checkpoint until they are equal.
@@ -234,12 +248,15 @@ class _Comparison:
     def _restarted_uids(self) -> list[str]:
         return [uid for restart in self.restarts.values() for uid in restart["pods"]]
 
+    def _has_restarted_api_server(self) -> bool:
+        names = (self.checkpoint.pods[uid].name for uid in self._restarted_uids())
+        return any("/kube-apiserver-" in name for name in names)
+
     def _lag_seconds(self) -> int:
         """Return how long a difference may remain after everything is ready."""
-        restarted = [self.checkpoint.pods[uid].name for uid in self._restarted_uids()]
-        if any("/kube-apiserver-" in name for name in restarted):
+        if self._has_restarted_api_server():
             return _RECONNECT_SECONDS
-        return _LAG_AFTER_RESTART_SECONDS if restarted else _LAG_SECONDS
+        return _LAG_AFTER_RESTART_SECONDS if self._restarted_uids() else _LAG_SECONDS
 
     def _refresh_changes(self) -> Changes:
         """Read etcd into `objects`, and return how it differs from the checkpoint."""
@@ -254,8 +271,14 @@ class _Comparison:
         stored_objects.write(self.connection.etcd, values, changes.added)
 
     def _pending_leases(self, changes: Changes) -> list[str]:
-        """Describe the Leases that are deleted, or that a restarted kubelet has yet to renew."""
+        """Describe the Leases that are deleted, or that have not been renewed since a restart."""
         leases = [key for key in changes.deleted if resource(key) == "leases"]
+        if self._has_restarted_api_server():
+            # A leader exits if its API server is slow to return, although its pod is not reverted.
+            held = _held_leader_leases(self.checkpoint.objects, self.connection.topology.patience)
+            leases += [
+                key for key in held if self.objects.revisions.get(key, 0) <= self.reverted_at
+            ]
         kubelets = [name for name, r in self.restarts.items() if "kubelet.service" in r["units"]]
         for key, revision in self.objects.revisions.items():
             _, _, node = key.partition("/kube-node-lease/")

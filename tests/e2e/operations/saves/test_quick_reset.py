@@ -499,3 +499,27 @@ def test_quick_reset_restarts_a_changed_api_server_on_one_node_only(saved_ha_lab
         # kube-proxy restarts if its rules lag behind.
         restarted = {name for name, _ in others - components(lab, "m1")}
         assert restarted <= {"kube-controller", "kube-proxy"}
+
+
+@pytest.mark.release("variant")
+def test_quick_reset_of_all_api_servers_ends_only_when_the_leaders_are_back(saved_ha_lab):
+    lab = saved_ha_lab
+    with lab.at_risk():
+        for node in ("m1", "m2", "m3"):
+            lab.script(
+                node, f"sed -i '/- kube-apiserver$/a\\    - --v=1' {MANIFESTS}/kube-apiserver.yaml"
+            )
+            until(
+                lambda n=node: not lab.on(n, "pgrep", "-f", "apiserver --v=1", code=None).code,
+                90,
+                node,
+            )
+        assert FULL_LOAD not in reset(lab)
+        pods = lab.kubectl(
+            "-n", "kube-system", "get", "pods", "-l", "component=kube-apiserver", "-o", "json"
+        )
+        states = [pod["status"]["containerStatuses"][0]["state"] for pod in pods.data["items"]]
+        first_start = min(state["running"]["startedAt"] for state in states)
+        for name in ("kube-scheduler", "kube-controller-manager"):
+            lease = lab.kubectl("-n", "kube-system", "get", "lease", name, "-o", "json").data
+            assert lease["spec"]["renewTime"][:19] >= first_start[:19]
