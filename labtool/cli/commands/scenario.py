@@ -302,7 +302,7 @@ def next_(
 def show(
     console: Console, lab: str | None, step: str | None, timeout: int | None, *, as_json: bool
 ) -> None:
-    """Show the current step of a lesson or a course, or go to another one."""
+    """Show the current step of a lesson or course, or go to another one."""
     _player(console, lab, timeout, as_json=as_json).show(step)
 
 

@@ -692,7 +692,10 @@ def test_nslookup_parser_returns_nothing_for_nxdomain() -> None:
 def test_storage_checks_inspect_the_volume_directory_on_its_node(fake_node, monkeypatch):
     volume = storage_checks._Volume("pv", "m2", "/pv")
     monkeypatch.setattr(storage_checks, "_write_and_release", lambda *_: volume)
-    released = {"status": {"phase": "Released"}}
+    released = {
+        "spec": {"persistentVolumeReclaimPolicy": "Retain"},
+        "status": {"phase": "Released"},
+    }
     cluster = SimpleNamespace(api=SimpleNamespace(find=lambda _: released))
     monkeypatch.setattr(storage_checks, "_wait_for_deletion", lambda *_: None)
     empty = lab_of(fake_node("m2"))
@@ -703,6 +706,10 @@ def test_storage_checks_inspect_the_volume_directory_on_its_node(fake_node, monk
         storage_checks.test_deleted(cluster, written)
     with pytest.raises(CheckFailed, match="lost its data"):
         storage_checks.test_retained(cluster, empty)
+    # The provisioner has not deleted the data yet.
+    released["spec"]["persistentVolumeReclaimPolicy"] = "Delete"
+    with pytest.raises(CheckFailed, match="lost its data"):
+        storage_checks.test_retained(cluster, written)
 
 
 # --- MetalLB ------------------------------------------------------------------
