@@ -13,7 +13,7 @@ do: |
     "name": "$NETWORK",
     "plugins": [
       {
-        "type": "bridge", "bridge": "cni0", "isGateway": true, "ipMasq": true, "promiscMode": true,
+        "type": "bridge", "bridge": "cni0", "isGateway": true, "ipMasq": true,
         "ipam": {"type": "host-local", "ranges": [[{"subnet": "${POD_CIDR%%,*}"}]], "routes": [{"dst": "0.0.0.0/0"}]}
       },
       {"type": "portmap", "capabilities": {"portMappings": true}}
