@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-import io
 import re
+import sys
 
 import pytest
 
@@ -41,7 +41,7 @@ def large_lab(labs):
 
 def playthrough(lab, level, *names):
     challenge = Challenge(level, 0, tuple(CHANGES[name].number for name in names))
-    return Playthrough(lab, challenge.id, io.StringIO())
+    return Playthrough(lab, challenge.id, sys.stdout)
 
 
 def states(challenge):
