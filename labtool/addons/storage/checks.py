@@ -153,22 +153,25 @@ def test_retained(cluster: Cluster, lab: Lab) -> None:
     volume, node, directory = _write_and_release(cluster, "retained")
     path = f"{VOLUMES}/{volume}"
 
-    def policy() -> str:
-        spec = (cluster.api.find(path) or {}).get("spec", {})
-        return str(spec.get("persistentVolumeReclaimPolicy", "none"))
+    def phase_and_policy() -> tuple[str, str]:
+        if not (stored := cluster.api.find(path)):
+            return "gone", "none"
+        return stored["status"]["phase"], stored["spec"]["persistentVolumeReclaimPolicy"]
 
-    def phase() -> str:
-        return str((cluster.api.find(path) or {"status": {"phase": "gone"}})["status"]["phase"])
-
-    wait("a deleted PVC releases its volume", lambda: phase() != "Bound", seconds=SECONDS)
+    wait(
+        "a deleted PVC releases its volume",
+        lambda: phase_and_policy()[0] != "Bound",
+        seconds=SECONDS,
+    )
     # Release another volume afterwards. Once it is deleted, the provisioner has seen this one too.
     # It deletes volumes concurrently, so only the policy shows that no deletion is in progress.
     _wait_for_deletion(cluster, _write_and_release(cluster, "deleted-after").name)
-    is_retained = phase() == "Released" and policy() == "Retain"
+    phase, policy = phase_and_policy()
+    is_retained = phase == "Released" and policy == "Retain"
     expect(
         is_retained and _read_on_node(lab.nodes[node], directory) == NONCE,
         f"a volume of class {RETAIN} lost its data when the PVC was deleted",
         tried=f"read the file in {directory} on {node}",
-        got=f"the volume is {phase()}, and its reclaim policy is {policy()}",
+        got=f"the volume is {phase}, and its reclaim policy is {policy}",
         node=node,
     )
