@@ -6,7 +6,7 @@ import random
 from collections import Counter
 from collections.abc import Sequence
 
-from labtool.console import Console, counted
+from labtool.console import Console, counted, summarize
 from labtool.errors import UsageError
 from labtool.training.scenarios import curriculum, library
 from labtool.training.scenarios.exam.model import Exam
@@ -79,18 +79,19 @@ def _supported(
             f"none of the scenarios counts for the {name}",
             next_step="select another exam with --exam",
         )
-    supported = []
-    skipped: dict[str, list[str]] = {}
+    supported, skipped = [], []
     for scenario in candidates:
         if runner.unmet_requirements(scenario):
-            skipped.setdefault(runner.remedy(scenario), []).append(scenario.id)
+            skipped.append(f"{scenario.id} (needs `{scenario.lab}`)")
         else:
             supported.append(scenario)
-    for remedy, ids in sorted(skipped.items()):
-        console.info(f"Skipping {counted(len(ids), 'task')} (needs `{remedy}`): {', '.join(ids)}")
+    list_command = f"labtool scenario list --exam {certification}"
+    if skipped:
+        console.info(f"Skipping {counted(len(skipped), 'task')}: {summarize(skipped, limit=3)}")
+        console.info(f"`{list_command}` shows the lab that each built-in task needs.")
     if not supported:
         raise UsageError(
             f"lab {runner.topology.name} supports none of the scenarios for the {name}",
-            next_step=f"labtool scenario list --exam {certification}",
+            next_step=list_command,
         )
     return supported

@@ -165,7 +165,9 @@ def test_exam_lists_skipped_tasks_and_reports_domains_with_too_few(lab, tmp_path
     assert "none of the scenarios counts for the CKA" in capsys.readouterr().err
     assert cli.run(["exam", "start", "--exam=cks", "--tasks=2", f"--only={own}"]) == 0
     messages = " ".join(capsys.readouterr().err.split())
-    assert "Skipping 1 task (needs `labtool create 3-master --name practice`): large" in messages
+    assert "Skipping 1 task: large (needs `3-master`)" in messages
+    # A class draws its exam in the same way, and must not be advised to change one student's lab.
+    assert "`labtool scenario list --exam cks` shows the lab" in messages
     assert "Missing: supply-chain (1)." in messages
     running = exams.require(lab.name)
     assert {Path(task).name for task in running.tasks} == {"first", "second"}
