@@ -112,7 +112,7 @@ def _describe(task: overview.Activity) -> str:
     if task.kind == "exam":
         facts.append(f"exam task {task.step} of {task.steps}")
     elif task.steps:
-        facts.append(f"{task.step} of {task.steps} steps passed")
+        facts.append(f"{task.step} of {task.steps} checks passed")
     if task.hints:
         facts.append(counted(task.hints, "hint"))
     if task.solved:

@@ -46,7 +46,7 @@ function currentTask({ current, problem, job, state }) {
   if (job?.exit_code && state !== "running") return jobError(job);
   if (problem) return failure(problem);
   if (!current) return h("span.muted", t("No open task"));
-  const position = { exam: t("exam task {step} of {steps}", current), course: current.steps > 0 && t("{step} of {steps} steps passed", current) }[current.kind];
+  const position = { exam: t("exam task {step} of {steps}", current), course: current.steps > 0 && t("{step} of {steps} checks passed", current) }[current.kind];
   return [
     h("div", withCode(current.title), " ", current.solved && badge(t("Solved"), "good")),
     facts(minutes(current.seconds), position, hints(current.hints)),

@@ -163,7 +163,7 @@ def test_class_page_shows_each_students_progress(course, pages):
     boris.get_by_role("button", name="Start: Set memory defaults").click()
     click(anna, "Check")
     expect(anna.locator(".task")).to_contain_text("The check failed")
-    expect(row(trainer, 0)).to_contain_text("0 of 1 steps passed")
+    expect(row(trainer, 0)).to_contain_text("0 of 1 checks passed")
     anna.get_by_text("echo from Anna").first.click()
     until(lambda: not course.on(0, "curl -fs localhost:8000/note.txt", code=None).code, 30, "note")
     with anna.context.expect_page() as opened:

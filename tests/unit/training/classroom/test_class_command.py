@@ -193,7 +193,7 @@ def test_class_for_a_course_asks_first_and_shows_its_progress_by_student(run, ho
     progress.record(scenario.id, 60, 0, "k8s-2")
     status = json.loads(run("status", "--json").out)
     assert status["tasks"] == [{"id": "course/first", "title": "First", "solved": 1, "working": 1}]
-    assert "First (0 min, 1 of 2 steps passed)" in run("status").out
+    assert "First (0 min, 1 of 2 checks passed)" in run("status").out
 
 
 def test_class_record_cannot_name_files_outside_the_class(run):
