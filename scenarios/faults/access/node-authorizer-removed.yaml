@@ -22,3 +22,5 @@ repair:
     do: |
       sed -i 's/--authorization-mode=RBAC/--authorization-mode=Node,RBAC/' $MANIFESTS/kube-apiserver.yaml
       systemctl restart kubelet
+      # A kubelet that has not registered its Node stops no old pod.
+      crictl pods -q --name '^kube-apiserver-' | xargs -r crictl --timeout=60s rmp -f
