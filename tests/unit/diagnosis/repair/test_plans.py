@@ -66,6 +66,17 @@ def test_kubelet_is_restarted_after_the_api_server_that_it_has_lost():
     assert ":10248/healthz" in healthy
 
 
+@pytest.mark.parametrize(
+    "name", ["kubelet-restarted-without-api-server", "kubelet-restarted-without-node-authorizer"]
+)
+def test_edited_static_pod_is_recreated_if_the_kubelet_has_not_registered(name):
+    (step,) = first_cause(load(name)).repair.steps
+    programs = [line.split()[0] for line in step.commands]
+    restart = step.commands.index("systemctl restart kubelet")
+    assert programs.index("sed") < restart < programs.index("crictl") < programs.index("until")
+    assert "component=kube-apiserver" in step.commands[restart + 1]
+
+
 def test_repair_keeps_other_edits_and_the_valid_items_of_a_list():
     recording = load("obsolete-feature-gate")
     edit(recording, "m2", API_SERVER, "Link=false", "Link=false,Mine=true\n    - --event-ttl=2h")

@@ -541,6 +541,38 @@
   cause: --authorization-mode of kube-apiserver on m1 lacks Node, so all kubelets' requests are forbidden and the nodes become
     NotReady.
   expect: 'ause: --authorization-mode'
+- id: kubelet-restarted-without-node-authorizer
+  source: a trial of labtool 0.6.0
+  story: Removed the Node authorizer, and then restarted the kubelet because the node was NotReady.
+  lab: 1-node
+  harmless: false
+  steps:
+  - node: m1
+    run: |
+      inject node-authorizer-removed
+      restart_pod kube-apiserver
+      api_ready
+  confirm:
+    node: m1
+    run: |
+      journalctl -u kubelet --since=-10s --no-pager | grep 'Unable to register node.*forbidden' >/dev/null
+  cause: --authorization-mode of kube-apiserver on m1 lacks Node. The kubelet cannot register, so it ignores an edit of the manifest.
+  expect: 'ause: --authorization-mode'
+- id: kubelet-restarted-without-api-server
+  source: a trial of labtool 0.6.0
+  story: Misspelled a flag of the API server, and then restarted the kubelet because kubectl failed.
+  lab: 1-node
+  harmless: false
+  steps:
+  - node: m1
+    run: |
+      inject apiserver-flag-misspelled
+  confirm:
+    node: m1
+    run: |
+      crictl logs "$(crictl ps -aq --name kube-apiserver --latest)" 2>&1 | grep 'unknown flag' >/dev/null
+  cause: The API server on m1 exits because of an unknown flag. The kubelet cannot register, so it ignores an edit of the manifest.
+  expect: unknown flag
 - id: node-object-deleted
   source: https://issues.redhat.com/browse/RFE-2971
   story: Deleted the Node object of a running worker by mistake.
