@@ -40,6 +40,7 @@ _CRI_LOG_LINE = re.compile(rf"(?m)^{_TIME} \w+ \w (.*)$")
 _DOCKER_LOG_LINE = re.compile(rf'(?m)^{{"log":("(?:[^"\\\n]|\\.)*"),.*"time":"{_TIME}"')
 _FIRST_LINES, _LAST_LINES, _LINE_LENGTH, _TAIL_BYTES = 5, 30, 900, 1 << 18
 _NEW_SECONDS = 60
+_NANOSECONDS = 10**9
 _OK = 200
 
 
@@ -121,6 +122,15 @@ def _list_containers(timeout: float) -> dict[str, Any]:
     # crictl gives up by itself after two seconds.
     is_slow = time.monotonic() - started >= min(timeout, 2)
     return listed or {"timed_out": is_slow or not command_output("crictl", "--version")}
+
+
+def _sandbox_creation_times(timeout: float) -> dict[str, float]:
+    """Return when the newest sandbox of each pod was created, by the pod's UID."""
+    sandboxes = _crictl(timeout, "pods", "-o", "json").get("items", ())
+    return {
+        sandbox["metadata"]["uid"]: int(sandbox["createdAt"]) / _NANOSECONDS
+        for sandbox in sorted(sandboxes, key=lambda sandbox: int(sandbox["createdAt"]))
+    }
 
 
 def _newest_pod(pattern: str) -> Path | None:
@@ -290,10 +300,11 @@ def collect(request: dict[str, Any], *, detailed: bool = False) -> dict[str, Any
         os.environ["CONTAINER_RUNTIME_ENDPOINT"] = request["cri_endpoint"]
     processes = _processes({name for component in components for name in component["processes"]})
     has_pods = any(c["pods"] or c["name"] == "kubelet" for c in components)
-    units, listed, members, *instances = concurrently(
+    units, listed, sandbox_times, members, *instances = concurrently(
         [
             partial(read_units, [c["name"] for c in components if not c["pods"]], timeout),
             partial(_list_containers, timeout) if has_pods else dict,
+            partial(_sandbox_creation_times, timeout) if has_pods and detailed else dict,
             partial(query_members, request),
             *(partial(_instance, c, processes, timeout, detailed=detailed) for c in components),
         ]
@@ -302,6 +313,7 @@ def collect(request: dict[str, Any], *, detailed: bool = False) -> dict[str, Any
     for name, instance in facts.items():
         uid = instance.pop("uid")
         instance["unit"] = (units or {}).get(name)
+        instance["sandbox_created"] = sandbox_times.get(uid)
         if "containers" in listed:
             needs_exit_codes = detailed or bool(instance.get("log"))
             instance["containers"] = _containers(

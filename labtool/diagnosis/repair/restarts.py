@@ -2,22 +2,17 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Collection, Iterator
 
 from labtool.diagnosis.repair.model import command
 from labtool.diagnosis.root_cause.clues.changes import affected
 from labtool.diagnosis.root_cause.clues.node_view import NodeView
 from labtool.diagnosis.root_cause.model import API, DNS, ETCD, KUBELET, Part
-from labtool.diagnosis.root_cause.observation import Instance
 from labtool.diagnosis.root_cause.parts import layer
 from labtool.model.plan.components import RunsAs
 
 # The kubelet's longest back-off is five minutes.
 WAIT_SECONDS = 360
-# Until it has registered its Node, a kubelet logs one of these errors at least this often.
-_UNREGISTERED = re.compile(r"Unable to register (node|mirror pod)")
-_REGISTRATION_SECONDS = 20
 
 
 def readers(view: NodeView, path: str) -> tuple[str, ...]:
@@ -29,17 +24,6 @@ def readers(view: NodeView, path: str) -> tuple[str, ...]:
     role = view.changed_files.get(path, {}).get("role", "")
     names = (name for name in affected(view, path, role) if isinstance(name, str))
     return tuple(name for name in names if name in view.components)
-
-
-def ignores_manifest_edits(view: NodeView) -> bool:
-    """Return whether the kubelet has not registered its Node since it started.
-
-    Until the API server has told it which pods belong on the node, it stops none. So it does not
-    replace a static pod whose manifest changes.
-    """
-    since = view.facts.time - min(view.facts.uptime(KUBELET), _REGISTRATION_SECONDS)
-    log = view.facts.components.get(KUBELET, Instance()).log or ()
-    return any(logged >= since and _UNREGISTERED.search(line) for logged, line in log)
 
 
 def restart(view: NodeView, names: Collection[str]) -> Iterator[str]:

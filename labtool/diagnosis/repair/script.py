@@ -14,6 +14,7 @@ from typing import Protocol, runtime_checkable
 from labtool.diagnosis.repair import restarts
 from labtool.diagnosis.repair.model import BACKUP, RECEIVED, Action, NoRepairError, Step, command
 from labtool.diagnosis.root_cause.clues.node_view import NodeView
+from labtool.diagnosis.root_cause.clues.outdated_pods import ignores_manifest_edits
 from labtool.diagnosis.root_cause.model import API, KUBELET, NO_RESPONSE_KINDS
 from labtool.diagnosis.root_cause.parts import address_of
 from labtool.diagnosis.root_cause.quorum_loss import QuorumLoss
@@ -66,7 +67,7 @@ def _commands(view: NodeView, actions: Sequence[Action], *, has_quorum: bool) ->
     replaced = {name for action in actions for name in action.replaces}
     restarted = {name for action in actions for name in action.restarts} - replaced
     restored = {name for action in actions for name in action.awaits}
-    if (replaced or restored) and restarts.ignores_manifest_edits(view):
+    if (replaced or restored) and ignores_manifest_edits(view):
         restarted |= {KUBELET, *replaced, *restored}
     awaited = restored | replaced | restarted
     if actions[0].uses_api:

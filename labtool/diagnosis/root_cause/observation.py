@@ -30,6 +30,7 @@ class Instance:
         unit: systemd's properties, if it runs as a unit.
         process: its `pid`, `argv`, start time and whether it is `frozen`. None if it does not run.
         pod: its newest pod, as `namespace/name`.
+        sandbox_created: when that pod's sandbox was created. Known only on suspect nodes.
         containers: that pod's containers, newest first.
         health: the `url`, HTTP `status` and `text` of its health endpoint.
         log: the time and text of its recent warnings and errors.
@@ -41,6 +42,7 @@ class Instance:
     containers: list[Json] | None = None
     health: Json | None = None
     log: list[tuple[float, str]] | None = None
+    sandbox_created: float | None = None
 
 
 @dataclass(frozen=True, slots=True)

@@ -5,6 +5,7 @@ No module here decides that a clue is the cause of a symptom; attribution.py doe
 etcd.py         separate clusters, alarms, lost data and membership
 credentials.py  certificates; kubeconfigs.py and shared_keys.py build on it
 static_pods.py  manifests that cannot work, with manifests.py and volumes.py
+outdated_pods.py  static pods that an unregistered kubelet does not replace
 units.py        stopped units and frozen processes
 reset_node.py   a node on which `kubeadm reset` has run
 unit_files.py   missing files of the kubelet's and etcd's units
@@ -46,6 +47,7 @@ from labtool.diagnosis.root_cause.clues import (
     local_proxy,
     local_state,
     network,
+    outdated_pods,
     pod_network,
     reset_node,
     service_addresses,
@@ -63,7 +65,7 @@ from labtool.model.plan.topology import Topology
 _NODE_CLUES = (
     (reset_node, units, host),
     (credentials, kubeconfigs),
-    (static_pods, unit_files, local_proxy),
+    (static_pods, unit_files, local_proxy, outdated_pods),
     (kernel, network),
     (consistency, controllers),
     (changes, local_state, binaries),

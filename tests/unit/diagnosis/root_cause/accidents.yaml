@@ -573,6 +573,64 @@
       crictl logs "$(crictl ps -aq --name kube-apiserver --latest)" 2>&1 | grep 'unknown flag' >/dev/null
   cause: The API server on m1 exits because of an unknown flag. The kubelet cannot register, so it ignores an edit of the manifest.
   expect: unknown flag
+- id: manifest-corrected-after-kubelet-restart
+  source: a trial of labtool 0.6.0
+  story: Misspelled a flag of the API server, restarted the kubelet because kubectl failed, and then corrected the flag.
+  lab: 1-node
+  harmless: false
+  steps:
+  - node: m1
+    run: |
+      cp /etc/kubernetes/manifests/kube-apiserver.yaml /root
+      inject apiserver-flag-misspelled
+      until crictl logs "$(crictl ps -aq --name kube-apiserver --latest)" 2>&1 | grep 'unknown flag' >/dev/null; do sleep 1; done
+      cp /root/kube-apiserver.yaml /etc/kubernetes/manifests
+      sleep 40
+  confirm:
+    node: m1
+    run: |
+      ! pgrep -x kube-apiserver
+  cause: The kubelet on m1 cannot register, so it does not replace the API server's pod, although its manifest is correct again.
+  expect: has not applied
+- id: node-authorizer-restored-after-kubelet-restart
+  source: a trial of labtool 0.6.0
+  story: Removed the Node authorizer, restarted the kubelet because the node was NotReady, and then added the authorizer again.
+  lab: 1-node
+  harmless: false
+  steps:
+  - node: m1
+    run: |
+      inject node-authorizer-removed
+      restart_pod kube-apiserver
+      api_ready
+      sed -i 's/--authorization-mode=RBAC/--authorization-mode=Node,RBAC/' /etc/kubernetes/manifests/kube-apiserver.yaml
+      sleep 40
+  confirm:
+    node: m1
+    run: |
+      pgrep -f 'kube-apiserver.*--authorization-mod[e]=RBAC'
+  cause: The kubelet on m1 cannot register, so it does not replace the API server's pod, although its manifest is correct again.
+  expect: has not applied
+- id: node-authorizer-restored-and-kubelet-restarted-again
+  source: a trial of labtool 0.6.0
+  story: Removed the Node authorizer, restarted the kubelet, added the authorizer again, and restarted the kubelet once more.
+  lab: 1-node
+  harmless: false
+  steps:
+  - node: m1
+    run: |
+      inject node-authorizer-removed
+      restart_pod kube-apiserver
+      api_ready
+      sed -i 's/--authorization-mode=RBAC/--authorization-mode=Node,RBAC/' /etc/kubernetes/manifests/kube-apiserver.yaml
+      systemctl restart kubelet
+      sleep 40
+  confirm:
+    node: m1
+    run: |
+      pgrep -f 'kube-apiserver.*--authorization-mod[e]=RBAC'
+  cause: The kubelet on m1 cannot register, so it does not stop the old API server, which holds the port that the new one needs.
+  expect: has not stopped
 - id: node-object-deleted
   source: https://issues.redhat.com/browse/RFE-2971
   story: Deleted the Node object of a running worker by mistake.
