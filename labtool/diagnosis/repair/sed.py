@@ -7,7 +7,6 @@ send the whole file, and must leave the rest of it as it is on the node.
 from __future__ import annotations
 
 import difflib
-import os
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -79,14 +78,21 @@ def _expressions(hunk: Hunk) -> Iterator[str]:
 def _within_line(line: int, actual: str, expected: str) -> str:
     """Replace only the words that differ, so that comments and redacted values are kept."""
     old, new = (re.findall(r"""[\s"']|[^\s"']+""", text) for text in (actual, expected))
-    start = len(os.path.commonprefix([old, new]))  # noqa: RUF071 - these are not paths
-    end = len(os.path.commonprefix([old[start:][::-1], new[start:][::-1]]))  # noqa: RUF071
+    start = _common_prefix_length(old, new)
+    end = _common_prefix_length(old[start:][::-1], new[start:][::-1])
     # Include earlier words until the first match in the line is the intended one.
     for first in range(start, -1, -1):
         wrong, right = ("".join(words[first : len(words) - end]) for words in (old, new))
         if wrong.strip() and actual.find(wrong) == len("".join(old[:first])):
             return _substitution(line, _literal(wrong), right)
     return _substitution(line, f"^{_literal(wrong)}", right)
+
+
+def _common_prefix_length(old: list[str], new: list[str]) -> int:
+    for index, (old_word, new_word) in enumerate(zip(old, new, strict=False)):
+        if old_word != new_word:
+            return index
+    return min(len(old), len(new))
 
 
 def _literal(text: str) -> str:
