@@ -12,6 +12,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from labtool.diagnosis.repair.model import NoRepairError, command
+from labtool.diagnosis.root_cause.clues.parsing import common_prefix_length
 from labtool.node_scripts.redaction import MARK
 
 _DELIMITERS = "|#@%,~;!"
@@ -78,21 +79,14 @@ def _expressions(hunk: Hunk) -> Iterator[str]:
 def _within_line(line: int, actual: str, expected: str) -> str:
     """Replace only the words that differ, so that comments and redacted values are kept."""
     old, new = (re.findall(r"""[\s"']|[^\s"']+""", text) for text in (actual, expected))
-    start = _common_prefix_length(old, new)
-    end = _common_prefix_length(old[start:][::-1], new[start:][::-1])
+    start = common_prefix_length(old, new)
+    end = common_prefix_length(old[start:][::-1], new[start:][::-1])
     # Include earlier words until the first match in the line is the intended one.
     for first in range(start, -1, -1):
         wrong, right = ("".join(words[first : len(words) - end]) for words in (old, new))
         if wrong.strip() and actual.find(wrong) == len("".join(old[:first])):
             return _substitution(line, _literal(wrong), right)
     return _substitution(line, f"^{_literal(wrong)}", right)
-
-
-def _common_prefix_length(old: list[str], new: list[str]) -> int:
-    for index, (old_word, new_word) in enumerate(zip(old, new, strict=False)):
-        if old_word != new_word:
-            return index
-    return min(len(old), len(new))
 
 
 def _literal(text: str) -> str:

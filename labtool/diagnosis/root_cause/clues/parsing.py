@@ -13,7 +13,7 @@ import itertools
 import json
 import re
 import tomllib
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import Any
@@ -128,7 +128,7 @@ class Edit:
 
     def describe(self, where: str) -> str:
         """Return a sentence about the edit of the file or object `where`."""
-        common = _common_prefix_length(self.old, self.new)
+        common = common_prefix_length(self.old, self.new)
         # Skip a long common beginning, so that the difference is not cut off.
         start = common - _CONTEXT if common > _MAX_VALUE - _CONTEXT else 0
         old, new = (_excerpt(value, start) for value in (self.old, self.new))
@@ -160,7 +160,8 @@ class Edit:
         )
 
 
-def _common_prefix_length(first: str, second: str) -> int:
+def common_prefix_length(first: Sequence[str], second: Sequence[str]) -> int:
+    """Return how many leading characters of two strings, or words of two lists, are equal."""
     shortest = min(len(first), len(second))
     return next((i for i in range(shortest) if first[i] != second[i]), shortest)
 
