@@ -6,6 +6,7 @@ nodes, and all actions of a cause become one script.
 remedies.py     the kinds of remedy, and of correction to a setting
 model.py        actions, and the repair that a report shows
 selection.py    which clues of a cause are certain enough to be repaired
+withheld.py     which kinds of remedy get no commands outside a lab
 plan.py         turns their remedies into a repair
 settings.py     corrects settings in files, with rewriting.py, yaml_fields.py, syntax.py and sed.py
 files.py        restores missing files, and copies files between nodes

@@ -18,6 +18,7 @@ from labtool.diagnosis.repair import (
     script,
     selection,
     settings,
+    withheld,
 )
 from labtool.diagnosis.repair.model import (
     Action,
@@ -65,6 +66,9 @@ class Planner:
             actions = [*self._corrections(targets), *self._other_actions(targets)]
             if not actions:
                 return Repair(notes=("no failed request shows that this is the cause",))
+            wrong = tuple(dict.fromkeys(s for action in actions for s in action.settings))
+            if any(withheld.is_withheld(topology, target.remedy) for target in targets):
+                raise NoRepairError(withheld.REASON, wrong)  # noqa: TRY301
             actions += self._retries(explanation)
             if explanation.fit < Fit.RELATED_QUOTED:
                 actions[0] = replace(actions[0], notes=(_UNCONFIRMED, *actions[0].notes))
@@ -76,7 +80,7 @@ class Planner:
         notes = [note for action in actions for note in action.notes]
         notes += kubespray.overwrite_notes((self._views[a.node], a) for a in actions)
         return Repair(
-            settings=tuple(dict.fromkeys(s for action in actions for s in action.settings)),
+            settings=wrong,
             steps=steps,
             script=script.render(topology, self._logins, steps),
             confirm=f"labtool {'verify' if topology.is_lab else 'status'} {topology.selector}",

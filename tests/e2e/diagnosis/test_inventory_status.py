@@ -300,11 +300,15 @@ def test_credentials_stay_on_the_node(stock_node, run):
 
 
 @pytest.mark.parametrize("fault", UNIT_FAULTS)
-def test_printed_command_starts_a_unit_that_could_not_start(stock_node, run, fault):
+def test_command_that_starts_a_unit_is_printed_only_for_a_lab(stock_node, run, fault):
     lab, options = stock_node, {"groups": {"control_plane": ["m1"]}}
     script, reason, preparation = UNIT_FAULTS[fault]
     lab.script("m1", script)
     cause = wait_for_cause(run, lab, reason, **options)["causes"][0]
-    assert cause["what"] in lab.run("status", "--json", code=None).out
-    lab.script("m1", preparation + cause["next_step"].partition("on m1: sudo ")[2])
+    in_lab = lab.run("status", "--json", code=1).data["causes"][0]
+    assert in_lab["what"] == cause["what"]
+    if not preparation:
+        assert cause["next_step"] == "on m1: sudo systemctl status kubelet"
+        assert not cause["repair"]["script"]
+    lab.script("m1", preparation + in_lab["next_step"].partition(" m1 -- ")[2])
     until(lambda: not run(lab, "status", **options).code, 120, "the cluster is healthy")

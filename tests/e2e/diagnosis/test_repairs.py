@@ -50,7 +50,8 @@ def clean_lab(labs, tmp_path_factory):
             return lab, operator
         delete()
         lab = labs.create(topology, "repair", *(["--stock"] if is_stock else []))
-        operator = Operator(lab, tmp_path_factory.mktemp("operator"), over_ssh=is_stock)
+        directory = tmp_path_factory.mktemp("operator")
+        operator = Operator(lab, directory, over_ssh=is_stock, all_repairs=is_stock)
         lab.kubectl("create", "secret", "generic", "earlier", "--from-literal=a=kept")
         lab.run("save", "clean", "--replace")
         current[topology, is_stock] = lab, operator

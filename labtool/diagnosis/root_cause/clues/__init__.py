@@ -28,6 +28,9 @@ kernel.py       a full conntrack table and a wrong clock
 
 from __future__ import annotations
 
+from dataclasses import replace
+
+from labtool.diagnosis.repair import withheld
 from labtool.diagnosis.root_cause.clues import (
     baselines,
     binaries,
@@ -95,7 +98,9 @@ def _find(topology: Topology, observation: Observation) -> list[Clue]:
         clues += baselines.clues(views)
     defects = [clue for clue in clues if clue.weight > Weight.CHANGE]
     clues = [clue for clue in clues if not _is_redundant(clue, defects)]
-    return [*clues, *cluster.clues(topology, observation), *datastore.clues(topology, observation)]
+    clues += [*cluster.clues(topology, observation), *datastore.clues(topology, observation)]
+    # A clue's fix is a short form of its repair.
+    return [replace(c, fix="") if withheld.is_withheld(topology, c.remedy) else c for c in clues]
 
 
 def _is_redundant(clue: Clue, defects: list[Clue]) -> bool:
