@@ -249,6 +249,8 @@ MANAGED_REQUIREMENT = "a lab that was created without --stock or --blank"
 # The default faults of a plain drill: all but lose-site, break-link and partition-one-way.
 STANDARD = tuple(f"X{number}" for number in (*range(1, 15), *range(18, 28)))
 _LEADER_FAULTS = _ids("kill-leader", "freeze-leader", "isolate-leader")
+# On a single member, these have no effect.
+_BETWEEN_MEMBERS = _ids("kill-follower", "isolate-leader", "degrade-network")
 # The default faults when testing settings or sites: their outcome depends on the timeouts and the
 # network.
 REHEARSAL = _LEADER_FAULTS + _ids("lose-site", "break-link", "partition-one-way")
@@ -305,7 +307,8 @@ def select(  # noqa: PLR0913 - each describes the cluster
     if local and BY_ID[DISK_STALL] in chosen and not disk_stall.supported():
         requirements[DISK_STALL] = disk_stall.REQUIREMENT
     if not chosen:
-        chosen = [BY_ID[name] for name in default if name not in requirements]
+        omitted = {*requirements, *(_BETWEEN_MEMBERS if size == 1 else ())}
+        chosen = [BY_ID[name] for name in default if name not in omitted]
     selected: list[Fault] = []
     for fault in chosen:
         if fault.id in requirements:

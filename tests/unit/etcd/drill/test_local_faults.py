@@ -38,6 +38,11 @@ def test_destructive_fault_rejects_a_lab_before_it_sends_anything(name):
         pass
 
 
+@pytest.mark.parametrize(("size", "expected"), [(1, set()), (2, {"X1", "X4", "X5"})])
+def test_default_drill_injects_faults_between_members_only_with_a_peer(size, expected):
+    assert set(selected(size=size, local=False)) & {"X1", "X4", "X5"} == expected
+
+
 def test_fault_that_can_make_members_diverge_runs_last():
     assert selected(["X22", "X12", "X2"], local=True) == ["X12", "X2", "X22"]
 

@@ -33,5 +33,6 @@ def test_every_web_ui_action_builds_a_valid_command_line(view):
 
 def test_web_ui_offers_only_drill_faults_that_apply_to_the_lab():
     offered = actions.report_options(UiSession(plan("1-node"), None, "en", None), Parameters())
+    assert next(iter(offered["faults"].values())) == "kill-leader"
     assert "X7" in offered["faults"]
-    assert offered["faults"].keys().isdisjoint({"X10", "X15"})
+    assert offered["faults"].keys().isdisjoint({"X1", "X4", "X5", "X10", "X15"})
