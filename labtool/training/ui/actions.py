@@ -17,12 +17,19 @@ from labtool.training.ui import courses, practice
 from labtool.training.ui.session import Parameters, UiSession
 from labtool.verify import check_registry
 
+_REPORTS = ("verify", "drill")
 _TASK_NUMBERS = tuple(map(str, range(1, 100)))
 
 
 def report_options(session: UiSession, _: Parameters) -> Json:
     """Return the check areas and drill faults that the Reports view offers."""
     return {"areas": _areas(session), "faults": _faults(session)}
+
+
+def report_results(session: UiSession, _: Parameters) -> Json:
+    """Return the latest job of `verify` and that of `etcd drill`, by action."""
+    jobs = {action: session.jobs.by_action.get(("reports", action)) for action in _REPORTS}
+    return {action: job.as_dict() for action, job in jobs.items() if job}
 
 
 def _faults(session: UiSession) -> dict[str, str]:
@@ -50,7 +57,7 @@ def _trace_arguments(session: UiSession, parameters: Parameters) -> list[str]:
 
 def _report_arguments(session: UiSession, parameters: Parameters) -> list[str]:
     lab = session.topology.name
-    if parameters.choice("action", ("verify", "drill")) == "drill":
+    if parameters.choice("action", _REPORTS) == "drill":
         fault = parameters.choice("fault", _faults(session))
         return ["etcd", "drill", lab, fault, "--no-rerun", "--report"]
     area = [parameters.choice("area", _areas(session))] if parameters["area"] else []

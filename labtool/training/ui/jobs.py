@@ -11,6 +11,7 @@ import sys
 import tempfile
 import threading
 import time
+import uuid
 from pathlib import Path
 from typing import Any
 
@@ -24,7 +25,8 @@ class Job:
     """One command. A trailing `--report` is given a directory, whose HTML file is kept."""
 
     def __init__(self, action: str, arguments: list[str], stdin: str) -> None:
-        self._action, self._started = action, time.monotonic()
+        self._id, self._action, self._started = uuid.uuid4().hex, action, time.monotonic()
+        self._command = (arguments, stdin)
         self._cancelled = False
         self._directory = tempfile.TemporaryDirectory(prefix="labtool-ui-")
         self._home = home = Path(self._directory.name)
@@ -48,10 +50,15 @@ class Job:
         """Whether the command is still running."""
         return self._child.poll() is None
 
+    def is_running(self, arguments: list[str], stdin: str) -> bool:
+        """Return whether this job is running that command, and was not cancelled."""
+        return self.running and not self._cancelled and self._command == (arguments, stdin)
+
     def as_dict(self) -> dict[str, Any]:
         """Return the job's progress and, once it has exited, its results."""
         running = self.running
         return {
+            "id": self._id,
             "action": self._action,
             "running": running,
             "cancelled": self._cancelled,
@@ -79,28 +86,38 @@ class Job:
 
 
 class Jobs:
-    """The latest job of each view, so that it survives a reload of the page."""
+    """Keeps jobs, so that they survive a reload of the page.
+
+    Attributes:
+        latest: the latest job of each view.
+        by_action: the latest job of each view and action. Other actions do not discard its results.
+    """
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
         self.latest: dict[str, Job] = {}
+        self.by_action: dict[tuple[str, str], Job] = {}
 
     def start(self, view: str, action: str, arguments: list[str], stdin: str = "") -> Job:
-        """Start a command.
+        """Start a command. If it is already running, such as after a double click, return its job.
 
         Raises:
-            LabBusyError: the view's previous one is still running.
+            LabBusyError: the view is running another command.
         """
         with self._lock:
-            if previous := self.latest.get(view):
-                if previous.running:
-                    raise LabBusyError("another command is running", next_step="wait, or cancel it")
-                previous.close()
-            self.latest[view] = Job(action, arguments, stdin)
-            return self.latest[view]
+            previous = self.latest.get(view)
+            if previous and previous.is_running(arguments, stdin):
+                return previous
+            if previous and previous.running:
+                raise LabBusyError("another command is running", next_step="wait, or cancel it")
+            replaced = self.by_action.get((view, action))
+            job = self.latest[view] = self.by_action[view, action] = Job(action, arguments, stdin)
+            if replaced:
+                replaced.close()
+            return job
 
     def close(self) -> None:
         """Cancel all jobs and wait for them."""
         with self._lock:
-            for job in self.latest.values():
+            for job in self.by_action.values():
                 job.close()

@@ -15,8 +15,11 @@ from typing import Any
 from tornado.httputil import HTTPServerRequest
 from tornado.web import HTTPError, RequestHandler
 
+from labtool import markup
+from labtool.diagnosis.translations import translator
 from labtool.training.ui.site import Site
 
+_DENIED = "Access denied. Open the address that labtool ui printed when it last started."
 _HEADERS = {
     # xterm.js, the diagram and the reports have inline styles.
     "Content-Security-Policy": "default-src 'self'; style-src 'self' 'unsafe-inline'; "
@@ -79,7 +82,24 @@ class Guarded(RequestHandler):
         return not self.needs_token or has_token(self.request, self.settings["token"])
 
     def write_error(self, status_code: int, **_: Any) -> None:
-        """Respond with JSON, as for every other error."""
-        denied = self.settings.get("denied", "Access denied. Open the URL that labtool ui printed.")
-        status = HTTPStatus(status_code)
-        self.finish({"error": denied if status is HTTPStatus.FORBIDDEN else status.phrase})
+        """Respond with JSON, as for every other error, unless a browser opens an invalid link."""
+        advice, headers = self.settings.get("denied", _DENIED), self.request.headers
+        if status_code != HTTPStatus.FORBIDDEN:
+            self.finish({"error": HTTPStatus(status_code).phrase})
+        elif "text/html" in headers.get("Accept", ""):
+            is_russian = headers.get("Accept-Language", "").lower().startswith("ru")
+            self.finish(_denied_page(advice, "ru" if is_russian else "en"))
+        else:
+            self.finish({"error": advice})
+
+
+def _denied_page(advice: str, language: str) -> str:
+    """Return the same page for every invalid link, so that it reveals none that was valid."""
+    translate = translator(language)
+    template = markup.environment(__file__).get_template("denied.html.j2")
+    return template.render(
+        language=language,
+        title=translate("This link does not work"),
+        reason=translate("It was replaced by a new link, or it was not copied completely."),
+        advice=translate(advice),
+    )

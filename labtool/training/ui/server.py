@@ -60,6 +60,7 @@ def _about(session: UiSession, _: Parameters) -> Json:
         "vms": bool(topology.vm_nodes),
         "terminals": session.xterm is not None,
         "hidden": practice.hidden_views(topology.name),
+        "in_class": session.in_class,
         "task": practice.open_task(topology.name) if session.in_class else "",
         "resources": {section: list(kinds) for section, kinds in dashboard.SECTIONS.items()},
     }
@@ -91,6 +92,7 @@ ENDPOINTS: dict[str, Callable[[UiSession, Parameters], Json]] = {
     "POST practice/page": courses.open_page,
     "POST practice/check": courses.check,
     "GET reports/options": actions.report_options,
+    "GET reports/results": actions.report_results,
     **{f"GET {view}/job": partial(actions.status, view) for view in actions.COMMANDS},
     **{f"POST {view}/job": partial(actions.start, view) for view in actions.COMMANDS},
     **{f"POST {view}/cancel": partial(actions.cancel, view) for view in actions.COMMANDS},

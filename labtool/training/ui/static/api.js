@@ -7,16 +7,26 @@ export function takeToken() {
   history.replaceState(null, "", location.pathname);
 }
 
+// The links of a class outlive its server, but each `labtool ui` has its own address.
+let hasLastingLink = true;
+export const setLastingLink = (value) => (hasLastingLink = value);
+
+const unreachable = () =>
+  hasLastingLink
+    ? t("Cannot reach the server. This page reconnects when it is back.")
+    : t("Cannot reach labtool ui. If it has stopped, run labtool ui again and open the new address that it prints.");
+
+/** An error is `offline` if it concerns the whole page, whose banner then explains it. */
 async function request(url, options) {
   const headers = { Authorization: `Bearer ${sessionStorage.token}` };
   const response = await fetch(`api/${url}`, { ...options, headers }).catch(() => null);
   // A reverse proxy responds with its own error page while the server is down.
   if (!response || (response.status >= 502 && !response.headers.get("Content-Type")?.includes("json"))) {
-    throw Object.assign(new Error(t("Cannot reach labtool ui. This page reconnects when it is back.")), { offline: true });
+    throw Object.assign(new Error(unreachable()), { offline: true });
   }
   if (response.status === 423) dispatchEvent(new Event("labchange"));
   const body = await response.json();
-  if (!response.ok) throw Object.assign(new Error(t(body.error)), { offline: body.offline });
+  if (!response.ok) throw Object.assign(new Error(t(body.error)), { offline: body.offline || response.status === 403 });
   return body;
 }
 

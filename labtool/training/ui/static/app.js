@@ -1,8 +1,8 @@
 // The frame of the page: navigation, language and theme.
-import { get, repeat, takeToken } from "./api.js";
+import { get, repeat, setLastingLink, takeToken } from "./api.js";
 import { clusterView } from "./cluster.js";
 import { dashboardView } from "./dashboard.js";
-import { badge, button, empty, failure, fill, h, segmented } from "./dom.js";
+import { badge, button, empty, failure, fill, h, restoreTheme, segmented, themeButton } from "./dom.js";
 import { language, setLanguage, t } from "./i18n.js";
 import { practiceView } from "./practice.js";
 import { reportsView } from "./reports.js";
@@ -15,7 +15,6 @@ const VIEWS = [
   { id: "practice", title: () => t("Practice"), build: practiceView },
   { id: "reports", title: () => t("Reports"), build: reportsView },
 ];
-const root = document.documentElement;
 let lab;
 let mounted;
 let offline;
@@ -46,7 +45,7 @@ function header(current) {
     h("strong", lab.name),
     badge(`Kubernetes ${lab.kubernetes}`),
     segmented({ en: "EN", ru: "RU" }, language, (code) => setLanguage((localStorage.language = code)).then(render)),
-    button("", toggleTheme, "quiet.theme", { ariaLabel: t("Switch theme"), title: t("Switch theme") }),
+    themeButton(),
   ];
 }
 
@@ -56,15 +55,12 @@ function hiddenView() {
   return empty(t("Hidden during a task"), text, back);
 }
 
-function toggleTheme() {
-  localStorage.theme = root.dataset.theme = root.dataset.theme === "dark" ? "light" : "dark";
-}
-
 async function refresh() {
   const banner = document.getElementById("offline");
   try {
     const latest = await get("lab");
     fill(banner);
+    setLastingLink(latest.in_class);
     // After an outage, the view is built again, because it may show errors instead of its data.
     if (offline && mounted) mounted.key = null;
     else if (JSON.stringify(latest) === JSON.stringify(lab)) return;
@@ -92,7 +88,7 @@ addEventListener("keydown", (event) => {
   if (event.key === "Escape") document.querySelector("aside .close")?.click();
   if (VIEWS[event.key - 1]) location.hash = VIEWS[event.key - 1].id;
 });
-root.dataset.theme = localStorage.theme ?? (matchMedia("(prefers-color-scheme: dark)").matches ? "dark" : "light");
+restoreTheme();
 takeToken();
 repeat(refresh, 10000);
 repeat(() => offline && refresh(), 3000);

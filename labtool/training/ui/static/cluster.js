@@ -4,7 +4,8 @@ import { changeList, recordChanges } from "./changes.js";
 import { componentPanel } from "./component.js";
 import { diagnosisPanel } from "./diagnosis.js";
 import { liveDiagram } from "./diagram.js";
-import { badge, button, failure, fill, h, section, spinner } from "./dom.js";
+import { badge, button, fill, h, section, spinner } from "./dom.js";
+import { attempt } from "./errors.js";
 import { t } from "./i18n.js";
 
 export function clusterView(lab, signal) {
@@ -64,9 +65,8 @@ export function clusterView(lab, signal) {
 
   async function power(node, action) {
     busyNode = node;
-    fill(powerError);
     showSelection();
-    await post("cluster/power", { node, action }).catch((error) => fill(powerError, failure(error)));
+    await attempt(powerError, () => post("cluster/power", { node, action }));
     if (lab.vms) await updateFaults();
     busyNode = null;
     showSelection();

@@ -2,6 +2,7 @@
 import { get, post, sleep } from "./api.js";
 import { documentView } from "./document.js";
 import { badge, button, copy, copyable, failure, fill, h, loading, spinner, toast } from "./dom.js";
+import { attempt } from "./errors.js";
 import { t } from "./i18n.js";
 import { openPort } from "./ports.js";
 import { startLesson } from "./tour.js";
@@ -81,7 +82,7 @@ export function coursePlayer({ lab, terminals, signal, run, refresh }) {
     busy = true;
     draw();
     fill(result, progress && h("div.row.muted", { role: "status" }, spinner(), progress));
-    fill(result, await action().catch(failure));
+    await attempt(result, async () => fill(result, await action()));
     await refresh();
     busy = false;
     draw();

@@ -39,6 +39,7 @@ export function dashboardView(lab, signal) {
       listing = null;
       return fill(body, failure(result));
     }
+    if (namespace && !result.namespaces.includes(namespace)) return choose({ namespace: "" }); // it was deleted
     if (JSON.stringify(result) === JSON.stringify(listing)) return;
     if (String(result.namespaces) !== String(listing?.namespaces)) {
       fill(namespaces, option("", t("All namespaces")), result.namespaces.map((name) => option(name)));

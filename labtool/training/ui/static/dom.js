@@ -103,9 +103,35 @@ export function saveFile(name, text) {
 
 export const saveButton = (name, text) => button(t("Save {name}", { name }), () => saveFile(name, text));
 
+const root = document.documentElement;
+const reportSources = new WeakMap();
+
+/** A report follows the system's theme, which may differ from the one chosen for the page. */
+function drawReport(frame) {
+  const { theme } = root.dataset;
+  frame.srcdoc = reportSources
+    .get(frame)
+    .replace("@media (prefers-color-scheme: dark)", theme === "dark" ? "@media all" : "@media not all")
+    .replace("</style>", `:root { color-scheme: ${theme}; }</style>`);
+}
+
 /** An HTML report, in a frame that can neither run scripts nor reach this page. */
 export function reportFrame(html) {
+  const frame = h("iframe.report", { sandbox: "", title: t("Report") });
   // Without this, links to the report's own sections would resolve against the page's URL.
-  const srcdoc = html.replaceAll('href="#', 'href="about:srcdoc#');
-  return h("iframe.report", { sandbox: "", title: t("Report"), srcdoc });
+  reportSources.set(frame, html.replaceAll('href="#', 'href="about:srcdoc#'));
+  drawReport(frame);
+  return frame;
+}
+
+export function restoreTheme() {
+  root.dataset.theme = localStorage.theme ?? (matchMedia("(prefers-color-scheme: dark)").matches ? "dark" : "light");
+}
+
+export function themeButton() {
+  function toggle() {
+    localStorage.theme = root.dataset.theme = root.dataset.theme === "dark" ? "light" : "dark";
+    document.querySelectorAll("iframe.report").forEach(drawReport);
+  }
+  return button("", toggle, "quiet.theme", { ariaLabel: t("Switch theme"), title: t("Switch theme") });
 }

@@ -1,6 +1,6 @@
 // The Reports view: runs `labtool verify` or `labtool etcd drill` and shows its HTML report.
 import { get } from "./api.js";
-import { button, empty, failure, field, fill, h, option, reportFrame, saveButton } from "./dom.js";
+import { button, empty, failure, field, fill, h, option, reportFrame, saveButton, segmented } from "./dom.js";
 import { t } from "./i18n.js";
 import { jobRunner } from "./job.js";
 
@@ -11,14 +11,30 @@ export function reportsView(lab, signal) {
   const drill = button(t("Run drill"), () => job.run("drill", { fault: fault.value }), "primary");
   const result = h("div.card.column.grow");
   const save = h("div.column");
+  const choices = h("div");
+  const titles = { verify: t("Verify"), drill: t("etcd drill") };
 
-  function show({ running, report, action }) {
-    verify.disabled = drill.disabled = result.hidden = Boolean(running);
+  function showReport(results, action) {
+    const report = results[action]?.report;
     fill(save, report && saveButton(`${action}.html`, report));
     fill(result, report ? reportFrame(report) : empty(t("No report yet"), t("Run verify or a drill to see its report here.")));
   }
 
-  const job = jobRunner("reports", signal, show, 24);
+  /** Shows the latest job's report. The other kind of report stays available. */
+  async function update({ running, action }) {
+    verify.disabled = drill.disabled = result.hidden = choices.hidden = Boolean(running);
+    if (running) return;
+    try {
+      const results = await get("reports/results");
+      const shown = action ?? Object.keys(results)[0];
+      fill(choices, Object.keys(results).length > 1 && segmented(titles, shown, (chosen) => showReport(results, chosen)));
+      showReport(results, shown);
+    } catch (error) {
+      fill(result, failure(error));
+    }
+  }
+
+  const job = jobRunner("reports", signal, update, 24);
   get("reports/options").then(
     ({ areas, faults }) => {
       area.append(...areas.map((name) => option(name)));
@@ -29,9 +45,9 @@ export function reportsView(lab, signal) {
   const card = (title, text, ...controls) => h("div.card.stack", h("h2", title), h("p.muted", text), controls);
   const forms = h(
     "div.column.forms",
-    card(t("Verify"), t("Runs functional checks on every component and port, and names the cause of any failure."), field(t("Checks"), area), verify),
-    card(t("etcd drill"), t("Injects a fault under load, then checks that no acknowledged write was lost. You can watch it in the Cluster view."), field(t("Fault"), fault), drill),
+    card(titles.verify, t("Runs functional checks on every component and port, and names the cause of any failure."), field(t("Checks"), area), verify),
+    card(titles.drill, t("Injects a fault under load, then checks that no acknowledged write was lost. You can watch it in the Cluster view."), field(t("Fault"), fault), drill),
     save,
   );
-  return h("div.view.reports", forms, h("div.column.grow", job.element, result));
+  return h("div.view.reports", forms, h("div.column.grow", job.element, choices, result));
 }

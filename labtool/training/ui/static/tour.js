@@ -3,13 +3,19 @@ import { get } from "./api.js";
 import { badge, button, copyable, failure, fill, h, loading, toast } from "./dom.js";
 import { t } from "./i18n.js";
 
+let starting = false;
+
 /** Starts a lesson, after a confirmation if that would discard the learner's work. */
 export async function startLesson(run, lesson) {
+  if (starting) return; // a double click must not ask twice
+  starting = true;
   try {
     const { question } = await get("practice/lesson-question", { lesson });
     if (!question || confirm(t(question))) await run("lesson-start", { lesson });
   } catch (error) {
     toast(error.message, 6000);
+  } finally {
+    starting = false;
   }
 }
 

@@ -112,6 +112,19 @@ def test_web_ui_static_files_require_the_secret_prefix_and_a_local_host(client):
     assert client.get("..%2Fserver.py").status_code == 403
 
 
+@pytest.mark.parametrize(
+    ("language", "text"),
+    [("en-US,en", "It was replaced by a new link"), ("ru-RU,ru", "Её заменили новой ссылкой")],
+)
+def test_invalid_link_is_explained_by_a_page_in_the_browsers_language(client, language, text):
+    url = f"{client.headers['Origin']}{path_prefix('replaced')}/"
+    assert "labtool ui" in client.get(f"{url}api/lab").json()["error"]
+    page = client.get(url, headers={"Accept": "text/html,*/*", "Accept-Language": language})
+    assert (page.status_code, page.headers["Content-Type"]) == (403, "text/html; charset=UTF-8")
+    assert text in page.text
+    assert "labtool ui" in page.text
+
+
 @pytest.fixture
 def connect(client, monkeypatch):
     """A function that opens a connection to the server, whose limit is 4."""
