@@ -13,6 +13,8 @@ from labtool.node_scripts.helpers import command_output, read_text
 from labtool.node_scripts.kernel_state import DERIVED_RULES, MAC, memory_facts, read_network
 
 _RECORD = "/run/labtool-boot"
+# Lists the files that this boot restored to /tmp, as `./NAME`. Another boot would not have them.
+RESTORED_TMP = "/run/labtool-restored-tmp"
 _KEEPALIVED = "/etc/keepalived/keepalived.conf"
 # Lists the files that a save omits, and those that take effect only in a boot or a restart.
 _FILES = """
@@ -36,6 +38,8 @@ def record_boot(pod_cidr: str, since: float) -> None:
     """Record a node that has become ready, unless it booted before `since`."""
     if os.stat("/run/labtool-host").st_ctime >= since:  # the entrypoint creates it
         facts = boot_facts(memory_facts(pod_cidr, read_network()))
+        restored = read_text(RESTORED_TMP).splitlines()
+        facts -= {f"file /tmp{name[1:].rstrip('/')}" for name in restored}
         with open(_RECORD, "w") as file:
             file.write("\n".join(facts))
 

@@ -13,6 +13,6 @@ from labtool.operations import lifecycle
 @click.argument("name", metavar="[LAB]", required=False)
 @click.pass_obj
 def command(console: Console, name: str | None) -> None:
-    """Stop all nodes of a lab and keep their data."""
+    """Stop all nodes of a lab and keep their data, including /tmp."""
     topology, provider = _labs.find(name)
     lifecycle.stop(topology, provider, console)

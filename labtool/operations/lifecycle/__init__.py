@@ -9,6 +9,7 @@ crash_watch.py    ends a wait if a component keeps exiting
 rollback.py       restores the previous settings after a failed change
 stock.py          checks the cluster that kubeadm created in a stock lab
 stop_start.py     `stop` and `start`
+tmp_files.py      keeps the nodes' /tmp while they are stopped
 stopped_nodes.py  starts stopped containers
 rebuild.py        recovers from removed containers and volumes
 migrate_nodes.py  recreates containers with outdated ports, mounts or isolation

@@ -26,6 +26,7 @@ from labtool.model.spec import text_file
 from labtool.model.state import lab, operations
 from labtool.model.state.operations import Operation, OperationKind
 from labtool.operations import power
+from labtool.operations.lifecycle import tmp_files
 from labtool.operations.lifecycle.crash_watch import API_COMPONENTS, CrashWatch
 from labtool.operations.lifecycle.stopped_nodes import start_stopped_nodes
 from labtool.operations.nodes import journal
@@ -243,6 +244,7 @@ class _Migration:
         provider = self.provider
         images = {n.name: backed_up.get(n.name) or provider.image_reference(n) for n in nodes}
         with self.console.step(f"{title} (files are kept)") as step:
+            tmp_files.archive(target, provider, nodes)
             provider.stop(target, nodes)
             provider.connect(target)
             with PausedNodes(provider, target, images[nodes[0].name]) as paused:

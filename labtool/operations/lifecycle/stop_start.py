@@ -9,7 +9,7 @@ from labtool.model.state import lab, operations
 from labtool.model.state.operations import OperationKind
 from labtool.operations import name_servers, power
 from labtool.operations.addons import local_registry
-from labtool.operations.lifecycle import migrate_nodes, rebuild, sequences
+from labtool.operations.lifecycle import migrate_nodes, rebuild, sequences, tmp_files
 from labtool.operations.lifecycle.steps import Run
 from labtool.operations.lifecycle.stopped_nodes import start_stopped_nodes
 from labtool.operations.nodes import journal
@@ -31,6 +31,8 @@ def stop(topology: Topology, provider: Provider, console: Console) -> None:
         console.step(f"Stop {topology.name}"),
     ):
         known = journal.with_pending_nodes(topology)
+        if known.has_containers:
+            tmp_files.archive(known, provider, known.nodes)
         provider.stop(known, known.nodes)
         if known.registry:
             local_registry.unpublish(known)
@@ -72,6 +74,7 @@ def _start_existing_nodes(
     topology: Topology, provider: Provider, console: Console, *, wait: bool
 ) -> None:
     _, restarted = start_stopped_nodes(topology, provider, console)
+    tmp_files.wait_until_restored(topology, provider, console)
     if replacement := operations.find(topology.name, OperationKind.MEMBER):
         # That node's API server cannot become ready until its etcd member is replaced.
         console.warn(str(replacement))

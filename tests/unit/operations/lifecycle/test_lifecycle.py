@@ -45,6 +45,7 @@ from labtool.operations.nodes import remove as nodes_remove
 from labtool.operations.nodes.journal import Verb
 from labtool.operations.upgrade.record import Record
 from labtool.preflight import inspection
+from labtool.process import ExecResult
 from labtool.provision.ansible import playbook
 from labtool.provision.ansible.playbook import PlaybookResult
 from labtool.provision.host import engine, host_facts, kernel, owners
@@ -72,6 +73,7 @@ class World:
     data: set[str] = field(default_factory=set)
     volumes: set[str] = field(default_factory=set)
     joined: set[str] = field(default_factory=set)
+    full_disks: set[str] = field(default_factory=set)
     others: dict[str, tuple[Owner, None]] = field(default_factory=dict)
     settings_restored: list[str] = field(default_factory=list)
 
@@ -149,9 +151,12 @@ class FakeProvider:
         self.world.stopped -= self.world.running
         return Restarted.now(n.name for n in nodes)
 
-    def execute(self, topology: Topology, node: Node, command: Sequence[str]) -> None:
+    def execute(self, topology: Topology, node: Node, command: Sequence[str]) -> ExecResult:
         del topology
-        self.world.record(f"{' '.join(command)} on {node.name}")
+        if "labtool-tmp.tar" not in command[-1]:
+            self.world.record(f"{' '.join(command)} on {node.name}")
+            return ExecResult(0, "")
+        return ExecResult(int(node.name in self.world.full_disks), "No space left on device")
 
     def stop(self, topology: Topology, nodes: Sequence[Node]) -> None:
         self.world.record(f"stop {topology.name} {nodes[0].role.value}")
@@ -474,6 +479,15 @@ def test_lab_stop_begins_with_load_balancer_and_start_waits_for_etcd(world: Worl
     world.actions.clear()
     lifecycle.start(topology, provider(world), CONSOLE)
     assert world.actions == ["ready"]
+
+
+def test_stop_leaves_the_lab_running_if_it_cannot_keep_tmp(world: World) -> None:
+    topology = create().topology
+    world.full_disks.add("m2")
+    with pytest.raises(LabtoolError, match="m2 was not stopped") as error:
+        lifecycle.stop(topology, provider(world), CONSOLE)
+    assert error.value.cause == "No space left on device"
+    assert not world.stopped
 
 
 def test_start_and_create_publish_the_registry_again(
