@@ -14,7 +14,7 @@ from concurrent.futures import Future
 from dataclasses import asdict
 
 from labtool import parallel
-from labtool.diagnosis.diagram.snapshot import LinkState, Snapshot
+from labtool.diagnosis.diagram.snapshot import RUNNING, LinkState, Snapshot
 from labtool.diagnosis.root_cause import examine
 from labtool.errors import LabtoolError
 from labtool.model import Json
@@ -26,6 +26,8 @@ _SETTLE_SECONDS, _UNSETTLED_SECONDS = 3, 20
 # Some effects of a change are late and not in the snapshot, such as a Node's Ready condition. The
 # diagnosis is therefore repeated, at intervals that double between these limits.
 _MIN_INTERVAL, _MAX_INTERVAL = 15, 180
+# A slow diagnosis has mostly waited for timeouts, so it needs no longer rest than this.
+_MAX_REST_SECONDS = 15
 
 
 def diagnose(topology: Topology, provider: Provider) -> Json:
@@ -52,6 +54,8 @@ class Diagnoser:
         self._result_health: object = None
         self._changed_at = self._first_change_at = self._started_at = self._finished_at = -math.inf
         self._interval = _MIN_INTERVAL
+        self._down_nodes: set[tuple[str, str]] | None = None
+        self._restart_at = -math.inf
 
     def poll(self, snapshot: Snapshot | None, *, force: bool = False) -> Json:
         """Start a diagnosis if one is due, and return the latest result without waiting.
@@ -64,6 +68,7 @@ class Diagnoser:
             now = self._clock()
             self._update_result(now)
             if snapshot:
+                self._record_down_nodes(_down_nodes(snapshot), now)
                 self._record_health(_health(snapshot), now)
             if not self._running and (force or (snapshot and self._is_due(now))):
                 self._start(now)
@@ -81,6 +86,16 @@ class Diagnoser:
         if now - self._finished_at > 2 * _MAX_INTERVAL:
             self._result = {}  # no page was open
 
+    def _record_down_nodes(self, down_nodes: set[tuple[str, str]], now: float) -> None:
+        """Start over if a node was stopped, paused or restored.
+
+        A running diagnosis is abandoned: it would wait for that node, and mix two states.
+        """
+        if self._down_nodes is not None and down_nodes != self._down_nodes:
+            self._running, self._result, self._started_health = None, {}, None
+            self._restart_at = now + _SETTLE_SECONDS
+        self._down_nodes = down_nodes
+
     def _record_health(self, health: object, now: float) -> None:
         if health == self._health:
             return
@@ -90,10 +105,10 @@ class Diagnoser:
 
     def _is_due(self, now: float) -> bool:
         if self._started_health is None:
-            return True
+            return now >= self._restart_at
         pause = now - self._finished_at
-        # However much the lab changes, diagnoses run for at most a third of the time.
-        if pause < 2 * (self._finished_at - self._started_at):
+        # However much the lab changes, diagnoses use the CPU for at most a third of the time.
+        if pause < min(2 * (self._finished_at - self._started_at), _MAX_REST_SECONDS):
             return False
         if self._health == self._started_health:
             return pause >= self._interval
@@ -112,6 +127,11 @@ class Diagnoser:
         except (LabtoolError, OSError) as error:
             result = {"error": str(error)}
         return result | {"time": time.time()}, self._clock()
+
+
+def _down_nodes(snapshot: Snapshot) -> set[tuple[str, str]]:
+    """Return the nodes whose container does not run. A busy node is briefly `unreachable`."""
+    return {(n.name, n.state) for n in snapshot.nodes if n.state not in {RUNNING, "unreachable"}}
 
 
 def _health(snapshot: Snapshot) -> object:

@@ -8,9 +8,10 @@ from dataclasses import replace
 
 import pytest
 
-from labtool.diagnosis.diagram.snapshot import Connection, Instance, LinkState, Snapshot
+from labtool.diagnosis.diagram.snapshot import Connection, Instance, LinkState, NodeState, Snapshot
 from labtool.errors import ProviderError
 from labtool.training.ui.diagnoser import Diagnoser
+from labtool.wait import poll
 
 
 def snapshot(state="running"):
@@ -71,10 +72,47 @@ def test_web_ui_diagnoses_a_lab_that_never_settles():
     assert page.starts == [0, 21, 42]
 
 
-def test_web_ui_pauses_for_twice_as_long_as_a_slow_diagnosis_took():
-    page = Page(duration=30)
-    page.watch(200, lambda now: snapshot(str(now // 10)))
-    assert page.starts == [0, 90, 180]
+@pytest.mark.parametrize(("duration", "starts"), [(5, [0, 15, 30]), (46, [0, 61, 122])])
+def test_web_ui_rests_for_twice_as_long_as_a_diagnosis_took_up_to_a_limit(duration, starts):
+    page = Page(duration=duration)
+    page.watch(starts[-1] + 1, lambda _: snapshot(str(len(page.starts))))
+    assert page.starts == starts
+
+
+def with_node(state):
+    return replace(snapshot(), nodes=(NodeState("m1", "master", "192.0.2.1", state),))
+
+
+def test_web_ui_abandons_a_diagnosis_that_waits_for_a_node_that_was_paused():
+    now, started, release = [0], threading.Event(), threading.Event()
+
+    def run():
+        if started.is_set():
+            return {"causes": ["m1 is paused"]}
+        started.set()
+        release.wait(60)
+        return {"notes": ["the probes did not finish"]}
+
+    diagnoser = Diagnoser(run, lambda: now[0])
+    diagnoser.poll(with_node("running"))
+    assert started.wait(60)
+    assert not diagnoser.poll(with_node("paused"))["running"]
+    now[0] = 3
+    assert any("causes" in diagnoser.poll(with_node("paused")) for _ in poll(20, every=0.01))
+    release.set()
+    time.sleep(0.1)
+    result = diagnoser.poll(with_node("paused"))
+    assert (result["causes"], result["outdated"]) == (["m1 is paused"], False)
+    assert "notes" not in result
+
+
+@pytest.mark.parametrize(("state", "second_start"), [("paused", 49), ("unreachable", 61)])
+def test_web_ui_diagnoses_a_paused_node_without_a_rest(state, second_start):
+    page = Page(duration=46)
+    page.poll(with_node("running"))
+    assert ("causes" in page.poll(with_node(state))) is (state != "paused")
+    page.watch(62, lambda _: with_node(state))
+    assert page.starts == [0, second_start]
 
 
 def test_web_ui_runs_one_diagnosis_for_all_pages_without_blocking_them():
