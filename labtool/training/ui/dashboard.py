@@ -17,7 +17,6 @@ from labtool.training.ui.session import Parameters, UiSession
 
 LOG_LINES = 300
 HIDDEN = "(hidden)"
-_MAX_ROWS = 500
 # The API server then returns the columns of `kubectl get -o wide`.
 _TABLE = {"Accept": "application/json;as=Table;v=v1;g=meta.k8s.io"}
 _OMITTED_COLUMNS = {"Nominated Node", "Readiness Gates", "Subobject", "First Seen", "Containers"}
@@ -74,7 +73,7 @@ def listing(session: UiSession, parameters: Parameters) -> Json:
     """Return the objects of one resource as a table, and the namespaces to choose from."""
     path = _path(parameters, single=False)
     with _api(session) as api:
-        table = api.get(path, headers=_TABLE, params={"limit": _MAX_ROWS}).json()
+        table = api.get(path, headers=_TABLE).json()
         namespaces = [item["metadata"]["name"] for item in api.items("v1", "namespaces")]
     names = [column["name"] for column in table["columnDefinitions"]]
     rows, omitted = table["rows"] or [], _OMITTED_COLUMNS
@@ -85,7 +84,6 @@ def listing(session: UiSession, parameters: Parameters) -> Json:
     return {
         "namespaces": namespaces,
         "namespaced": parameters["resource"] not in _CLUSTER_SCOPED,
-        "truncated": bool(table["metadata"].get("continue")),
         "columns": [names[index] for index in shown],
         "rows": [
             {

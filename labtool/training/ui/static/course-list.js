@@ -84,6 +84,7 @@ function question({ scripts, assets, offline_limits }, start, back) {
     ),
     section(t("Scripts and files"), files),
     h("div", h("label.row", offline, t("Block outside network access")), h("small", t(offline_limits))),
+    h("p.muted", t("Starting closes the open terminals, and the programs that run in them.")),
     h("div.row", button(t("Trust and start"), () => start(offline.checked), "primary"), back),
   ];
 }

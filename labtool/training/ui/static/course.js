@@ -30,7 +30,7 @@ export function coursePlayer({ lab, terminals, signal, run, refresh }) {
     const first = !state;
     state = latest;
     element.classList.toggle("lesson", Boolean(state.lesson));
-    if (!state.began) return fill(element, h("h2", state.title), h("p", t("The setup has not finished. If it was interrupted, reset the task.")), button(t("Reset"), () => run("reset")));
+    if (!state.began) return fill(element, h("h2", state.title), h("p", t("The setup has not finished. If it was interrupted, reset the task.")), button(t("Reset"), reset));
     draw();
     if (first && !state.page) open(state.pages[0]);
     else if (state.page && state.page !== shown) load(state.pages.find(({ name }) => name === state.page));

@@ -5,6 +5,8 @@ import { t } from "./i18n.js";
 
 const GOOD = /^(Running|Ready|Active|Bound|Available|Completed?|Succeeded)$/;
 const BAD = /Err|Fail|BackOff|NotReady|Unknown|Lost|Evicted|OOM/;
+// The filter and the count cover all rows, but drawing thousands would stall the page.
+const MAX_DRAWN = 500;
 const chosen = { kind: "Pods", namespace: "" };
 
 export function dashboardView(lab, signal) {
@@ -68,8 +70,8 @@ export function dashboardView(lab, signal) {
     const head = [first, withNamespace && "Namespace", ...others].map((name) => name && h("th", name));
     fill(
       body,
-      listing.truncated && h("div.notice.warn", t("The list is truncated. Choose a namespace to see more.")),
-      h("table", h("thead", h("tr", head)), h("tbody", rows.map(line))),
+      rows.length > MAX_DRAWN && h("div.notice", t("Showing {shown} of {all}. Use the filter to find the others.", { shown: MAX_DRAWN, all: rows.length })),
+      h("table", h("thead", h("tr", head)), h("tbody", rows.slice(0, MAX_DRAWN).map(line))),
     );
   }
 
