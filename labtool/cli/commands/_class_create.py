@@ -55,6 +55,7 @@ class _Creation:
     workers: int | None = None
     new_hosts: enrollment.Request | None = None
     removed_hosts: tuple[str, ...] = ()
+    share_credentials: bool = False
 
     @property
     def changes_hosts(self) -> bool:
@@ -87,6 +88,11 @@ Examples:
     metavar="N",
     help="Create N labs at a time.  [default: one core for each node]",
 )
+@click.option(
+    "--share-credentials",
+    is_flag=True,
+    help="Let every student read the registry and proxy passwords of the configuration.",
+)
 @click.option("--hosts", type=_path, metavar="INVENTORY", help="Spread the labs over these hosts.")
 @click.option(
     "--remove-host", multiple=True, metavar="HOST", help="Give its students new labs elsewhere."
@@ -108,6 +114,7 @@ def create_(  # noqa: PLR0913 - one per option
     save: str | None,
     update_course: bool,
     parallel: int | None,
+    share_credentials: bool,
     only: str | None,
     checked: bool,
     yes: bool,
@@ -139,6 +146,7 @@ def create_(  # noqa: PLR0913 - one per option
         workers=parallel,
         new_hosts=new_hosts,
         removed_hosts=removed_hosts,
+        share_credentials=share_credentials,
     )
     classroom = _select_class(class_name, existing, creation, options, console)
     _warn_about_unlisted(classroom, names, console)
@@ -203,9 +211,21 @@ def _select_class(
             _require_same_labs(existing, _requested(name, creation.save, options, console))
         return existing
     requested = _requested(name, creation.save, options, console)
+    if not (creation.share_credentials or on_hosts):  # a class with hosts can never share them
+        _reject_credentials(requested, console)
     if requested.course_source:
         console.confirm(_APPROVAL.format(requested.course_source), yes=creation.yes)
     return requested
+
+
+def _reject_credentials(classroom: Classroom, console: Console) -> None:
+    if settings := blueprint.credential_settings(classroom.spec):
+        raise UsageError(
+            f"every student could read the password in {', '.join(settings)}",
+            cause="the nodes of each lab store it, and students are root on their nodes",
+            next_step="remove the setting and preload the images with --image, or share a login "
+            f"that is meant for the class: {console.command_line('--share-credentials')}",
+        )
 
 
 def _warn_about_unlisted(classroom: Classroom, names: list[str], console: Console) -> None:

@@ -32,9 +32,7 @@ def shared_fields(spec: LabSpec, console: Console) -> dict[str, Any]:
             f"every student could change the files in {', '.join(writable)}",
             next_step="make the mount read-only: HOST_PATH:NODE_PATH:ro",
         )
-    readable = [mount.host_path for mount in spec.mounts]
-    readable += [entry.credentials for entry in spec.registries.values() if entry.credentials]
-    if readable:
+    if readable := [mount.host_path for mount in spec.mounts]:
         console.warn(f"every student can read {', '.join(readable)}")
     fields = spec.model_dump(mode="json", exclude_unset=True, exclude={"name", "api_port"})
     if spec.api_port or any(port.host_port for port in spec.ports):
@@ -47,6 +45,13 @@ def shared_fields(spec: LabSpec, console: Console) -> dict[str, Any]:
     if downloads := spec.downloads.model_dump(mode="json", exclude_unset=True):
         fields["downloads"] = downloads
     return fields
+
+
+def credential_settings(fields: dict[str, Any]) -> list[str]:
+    """Return the settings that put one of the trainer's logins on every student's nodes."""
+    sections = {f"registries.{host}": entry for host, entry in fields.get("registries", {}).items()}
+    sections["proxy"] = fields.get("proxy", {})
+    return [f"{name}.credentials" for name, entry in sections.items() if entry.get("credentials")]
 
 
 def lab_spec(fields: dict[str, Any], lab: str) -> LabSpec:

@@ -13,7 +13,7 @@ from pathlib import Path
 from labtool.console import Console
 from labtool.errors import UsageError
 from labtool.operations.saves import offline_bundle
-from labtool.training.classroom import record
+from labtool.training.classroom import blueprint, record
 from labtool.training.classroom.hosts import mirror, outgoing, preparation, remote, share, ssh
 from labtool.training.classroom.record import Classroom, Host
 
@@ -59,10 +59,10 @@ def _validate(classroom: Classroom, request: Request, console: Console) -> None:
             f"class {classroom.name} has its labs on this computer",
             next_step="use another class name",
         )
-    if any(entry.get("credentials") for entry in classroom.spec.get("registries", {}).values()):
+    if settings := blueprint.credential_settings(classroom.spec):
         raise UsageError(
-            "registry credentials are not copied to the hosts of a class",
-            next_step="remove them, and put the images into a bundle for --bundle",
+            "credentials are not copied to the hosts of a class",
+            next_step=f"remove {', '.join(settings)}, and put the images into a bundle for --bundle",
         )
     if request.bundle:
         offline_bundle.read_contents(request.bundle)
