@@ -14,6 +14,8 @@ INDEX = "index.json"
 STRUCTURE = "structure.json"
 # The names of Killercoda's hosts, in the order of their numbers: host01 and host02.
 NODE_NAMES = ("controlplane", "node01")
+# Ends a line of a page that needs the lab's host, to which the students of a class have no access.
+HOST_MARKER = "<!-- host -->"
 
 
 class CourseError(UsageError):
@@ -75,6 +77,11 @@ class Page:
         """Return the translated page, or this one if it has no such translation."""
         other = self.translations.get(language, Translation("", ""))
         return replace(self, title=other.title or self.title, text=other.text or self.text)
+
+    def markdown(self, *, in_class: bool) -> str:
+        """Return the text to render. In a class, it lacks the lines that need the lab's host."""
+        lines = self.text.splitlines(keepends=True)
+        return "".join(x for x in lines if not (in_class and x.rstrip().endswith(HOST_MARKER)))
 
     @property
     def scripts(self) -> dict[ScriptKind, Script]:

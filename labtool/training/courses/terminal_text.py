@@ -12,6 +12,7 @@ from collections.abc import Iterator, Sequence
 from rich.text import Text
 
 from labtool.training.courses import files
+from labtool.training.courses.model import HOST_MARKER
 
 _FENCE = re.compile(r"\s*(`{3,}|~{3,})([^`]*)$")
 # Killercoda's markers: `{{exec}}` after code, and `{{TRAFFIC_HOST1_80}}` for a link to a port.
@@ -45,6 +46,7 @@ class _Page:
     def prose(self, line: str) -> Iterator[tuple[str, str]]:
         """Yield the visible parts of a line outside a code block, each with its style."""
         style = "bold" if line.startswith("#") else ""
+        line = line.removesuffix(f" {HOST_MARKER}")
         for position, token in enumerate(_TOKEN.split(_ACTION.sub("", line))):
             is_markup = position % 2 == 1  # `split` alternates between text and matches
             if is_markup and token.startswith("<"):

@@ -69,7 +69,12 @@ def lesson_list(session: UiSession, parameters: Parameters) -> Json:
         for lesson in (lesson.in_language(parameters.language) for lesson in course.lessons)
     ]
     suggested = course.suggested(topology, session.provider)
-    return {"course": course.name, "lessons": entries, "next": suggested.lesson}
+    return {
+        "course": course.name,
+        "lessons": entries,
+        "next": suggested.lesson,
+        "in_class": session.in_class,
+    }
 
 
 def lesson_question(session: UiSession, parameters: Parameters) -> Json:
@@ -161,7 +166,7 @@ def text(session: UiSession, parameters: Parameters) -> Json:
     hosts = environment.hosts(session.topology)
     return document.render(
         page.file,
-        page.text,
+        page.markdown(in_class=session.in_class),
         hosts,
         partial(_find_image, _image_root(session, scenario), scenario, page),
     )
