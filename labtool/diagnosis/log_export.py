@@ -1,6 +1,6 @@
 """Collects all logs of a lab into one .tar.gz archive, for `labtool logs --export`.
 
-Secrets are redacted on a best-effort basis. The lab may be broken, so whatever cannot be collected
+Every file passes through `Redactor`. The lab may be broken, so whatever cannot be collected
 is listed in the archive's summary instead of failing the export.
 """
 
@@ -24,6 +24,7 @@ from pathlib import Path, PurePosixPath
 from typing import IO
 
 from labtool import __version__, parallel
+from labtool.diagnosis.saved.redaction import redact_settings
 from labtool.errors import LabtoolError
 from labtool.model.plan.cni import NETWORKS
 from labtool.model.plan.components import CLUSTER, RunsAs
@@ -73,7 +74,7 @@ class Archive:
     def skip(self, what: str, reason: object) -> None:
         """Record that something is missing."""
         line = f"{what}: {' '.join(str(reason).split())}"
-        self.missing.append(self._redact(line.encode()).decode(errors="replace")[:400])
+        self.missing.append(self._redact.text(line)[:400])
 
     def add(self, name: str, content: bytes) -> None:
         """Add a file."""
@@ -128,7 +129,8 @@ def export(
     """
     with _replace(target) as file, tarfile.open(fileobj=file, mode="w:gz", compresslevel=4) as tar:
         archive = Archive(tar, topology)
-        archive.add("topology.json", json.dumps(topology.as_dict(), indent=2).encode())
+        described = topology.as_dict() | {"spec": redact_settings(topology.spec)}
+        archive.add("topology.json", json.dumps(described, indent=2).encode())
         for log in sorted((lab.state(topology) / "logs").glob("*")):
             if log.is_file():
                 with log.open("rb") as content:

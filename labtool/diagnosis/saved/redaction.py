@@ -55,8 +55,13 @@ def redact(document: Json, redactor: Redactor) -> None:
         # The digest of a file would confirm a guess of its password.
         row.pop("sha256", None)
         row.pop("accepted", None)
-    topology["spec"] = map_text(_settings(spec), clean)
+    topology["spec"] = map_text(redact_settings(spec), clean)
     document["diagram"] = map_text(document["diagram"], clean)
+
+
+def redact_settings(spec: Json) -> Json:
+    """Return a lab's settings without the values whose name suggests a credential."""
+    return _mapping(spec, "")
 
 
 def map_text(value: Any, change: Callable[[str], str]) -> Any:
@@ -72,7 +77,7 @@ def _text(redactor: Redactor, text: str) -> str:
     if _is_public_pem(text):
         return text
     text = _DIRECTIVE.sub(rf"\1{MARK}", redact_text(text))
-    text = redactor(text.encode(errors="replace")).decode(errors="replace")
+    text = redactor.text(text)
     # In YAML, the redactor's brackets would turn a value into a list.
     return text.replace(f"[{MARK}]", MARK)
 

@@ -17,7 +17,7 @@ from labtool.diagnosis.trace import cri_calls
 from labtool.diagnosis.trace.follow import Obstacle, Progress
 from labtool.diagnosis.trace.recorder import ATTEMPT_METRIC, Evidence, etcd_key
 from labtool.diagnosis.workloads import facts
-from labtool.diagnosis.workloads.link import Crash
+from labtool.diagnosis.workloads.link import Crash, printable
 from labtool.model import Json
 from labtool.model.plan.runtimes import CONTAINERD, CRI_O
 
@@ -283,7 +283,7 @@ class Timeline:
         is_default = self._pod["spec"].get("schedulerName") == "default-scheduler"
         leader = self._evidence.scheduler_node if is_default else ""
         node = (binding.node if binding else "") or leader
-        line = f"event {event['reason']}: {event['message']}"
+        line = printable(f"event {event['reason']}: {event['message']}")
         step = TraceStep(node=node, call="watch pods; filter and score nodes", evidence=(line,))
         measured = leader and node == leader
         if not measured or seconds is None or binding is None or binding.start_ms is None:
@@ -393,4 +393,5 @@ def _stuck(step: TraceStep, obstacle: Obstacle) -> TraceStep:
 
 def _shortened(message: str) -> str:
     """Remove a runtime message's quotes, and shorten its IDs as crictl does."""
-    return "log: " + re.sub(r'\\?"', "", re.sub(r"([0-9a-f]{13})[0-9a-f]{51}", r"\1", message))
+    message = printable(re.sub(r"([0-9a-f]{13})[0-9a-f]{51}", r"\1", message))
+    return "log: " + re.sub(r'\\?"', "", message)

@@ -17,7 +17,15 @@ from labtool.diagnosis.workloads.fixes import pod_specs, risks
 from labtool.diagnosis.workloads.fixes import ports as port_fixes
 from labtool.diagnosis.workloads.fixes.fix import Fix, decision, unknown_value
 from labtool.diagnosis.workloads.fixes.patches import Edit
-from labtool.diagnosis.workloads.link import Crash, Link, LinkBuilder, Links, LinkStatus, printable
+from labtool.diagnosis.workloads.link import (
+    Crash,
+    Link,
+    LinkBuilder,
+    Links,
+    LinkStatus,
+    printable,
+    redacted,
+)
 from labtool.diagnosis.workloads.names import kubectl, listed, name_of
 from labtool.model import Json
 
@@ -260,7 +268,7 @@ class _Container:
     def _exit(self, ended: Json, *, previous: bool) -> Link:
         reason, message = ended.get("reason", ""), ended.get("message", "")
         log = self._log(previous=previous)
-        crash = Crash(self._name, self._is_init, ended["exitCode"], reason, message, log)
+        crash = Crash(self._name, self._is_init, ended["exitCode"], reason, redacted(message), log)
         if reason in {"StartError", "ContainerCannotRun"}:
             return replace(self._start_error(reason, message), crash=crash)
         killing = self._event("Killing", containing="will be restarted")

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 from enum import StrEnum
@@ -13,9 +12,9 @@ from labtool.diagnosis.workloads.fixes import advice
 from labtool.diagnosis.workloads.fixes.fix import Fix
 from labtool.diagnosis.workloads.names import describe_command, namespace_of, ref
 from labtool.model import Json
+from labtool.model.state.redaction import Redactor
 
 _LINE_LENGTH = 1000
-_URL_CREDENTIALS = re.compile(r"(?<=://)[^/\s]+(?=@)")
 
 
 class LinkStatus(StrEnum):
@@ -58,6 +57,7 @@ class Link:
         fix_commands: the shell commands that change it, if the right value is known.
         identified: false if the link is broken, but the evidence shows no cause.
         cluster: the fault is in the cluster, not in the user's object.
+        skipped: true if the link is unknown only because labtool never tests it, such as for UDP.
     """
 
     id: str
@@ -72,6 +72,7 @@ class Link:
     cluster: bool = False
     crash: Crash | None = None
     fix_commands: tuple[str, ...] = ()
+    skipped: bool = False
 
     @property
     def stops(self) -> bool:
@@ -110,10 +111,12 @@ class LinkBuilder:
     def link(self, state: LinkStatus, summary: str, *evidence: str, **fields: Any) -> Link:
         if state is not LinkStatus.OK:
             fields.setdefault("commands", (describe_command(self.obj),))
-        lines = tuple(printable(x) for text in evidence for x in text.splitlines() if x.strip())
+        texts = (redacted("\n".join(text.splitlines())) for text in evidence)
+        lines = tuple(x[:_LINE_LENGTH] for text in texts for x in text.splitlines() if x.strip())
         subject = ref(self.obj), namespace_of(self.obj)
         fix = fields.pop("fix", None)
-        link = Link(self.id, *subject, state, printable(summary), lines, **fields)
+        summary = Redactor(None).sentence(without_controls(summary).replace("\n", ""))
+        link = Link(self.id, *subject, state, summary[:_LINE_LENGTH], lines, **fields)
         if not fix and state is LinkStatus.BROKEN and link.identified and not link.cluster:
             fix = advice.for_link(self.id)
         if isinstance(fix, Fix):
@@ -122,9 +125,13 @@ class LinkBuilder:
 
 
 def printable(line: str) -> str:
-    """Shorten a line of a log or an event, and remove terminal codes and credentials in URLs."""
-    text = without_controls(line).replace("\n", "")
-    return _URL_CREDENTIALS.sub("***", text)[:_LINE_LENGTH]
+    """Shorten a line of a log or an event, and remove terminal codes and secrets."""
+    return redacted(line).replace("\n", "")[:_LINE_LENGTH]
+
+
+def redacted(text: str) -> str:
+    """Remove terminal codes and secrets from a text. A secret may span several lines."""
+    return Redactor(None).text(without_controls(text))
 
 
 def follow(links: Iterable[Link]) -> list[Link]:

@@ -13,6 +13,7 @@ from labtool.diagnosis.workloads.facts import find_resource
 from labtool.errors import LabtoolError, ProviderError
 from labtool.model import Json
 from labtool.model.plan.topology import Topology
+from labtool.model.state.redaction import Redactor
 from labtool.node_scripts import loader, probe
 from labtool.provision.providers import NodeAccess
 from labtool.wait import poll
@@ -144,7 +145,9 @@ class LabReader:
                 continue
             if response.text.startswith(_LOG_REMOVED):
                 continue
-            return [] if response.is_error else response.text.splitlines()[-_LOG_LINES:]
+            if response.is_error:
+                return []
+            return Redactor(self._topology).text(response.text).splitlines()[-_LOG_LINES:]
         return None
 
     def listeners(self, node: str, uid: str) -> list[Json] | None:

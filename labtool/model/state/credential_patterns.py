@@ -1,7 +1,8 @@
 """Finds text in logs that looks like a secret.
 
 `find` recognizes a secret by its shape, such as a JWT (`_SHAPES`), or by the name before it, as in
-`DB_PASSWORD=...` (`_NAMES`).
+`password: ...` (`_NAMES`). For flags, variables and URL parameters, it also uses the names that a
+node withholds (`node_scripts/redaction.py`).
 """
 
 from __future__ import annotations
@@ -9,13 +10,19 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
+from labtool.node_scripts import redaction as node_rules
 
-def find(text: bytes) -> Iterator[tuple[int, int]]:
-    """Yield the span of each value that has the shape or the name of a secret."""
+
+def find(text: bytes, *, by_name: bool = True) -> Iterator[tuple[int, int]]:
+    """Yield the span of each value that has the shape of a secret, or optionally its name."""
     lower = text.lower()
     yield from _by_shape(lower)
+    yield from _in_queries(text)
+    if not by_name:
+        return
     for ending in _NAMES:
         yield from _by_name(ending, text, lower)
+    yield from _in_flags_and_variables(text)
 
 
 # Building blocks, which `%b` inserts into other patterns
@@ -46,6 +53,8 @@ _ARGUMENT = rb"(?:=|%b(?!(?:%b)?-))(?:%b)?" % (_GAP, _QUOTE, _QUOTE)
 _LOGIN = rb"(?!system:|\d{1,10}:\d{1,10}\b)[\w.@\\-]{1,64}:(?!//)(%b)" % _WORD
 # 64 hexadecimal digits that are not part of a path or of `sha256:...`.
 _CERTIFICATE_KEY = rb"(?:(?<![\w:/-])|(?<=\\n))([0-9a-f]{64})(?![\w/-])"
+# One character of a line of text, which may be within a JSON string.
+_IN_LINE = rb"""(?:[^\r\n"'\\]|\\(?![nr"'\\])|(?<=\w)'(?=\w))"""
 # Consecutive lines such as `  tls.key: c2VjcmV0`.
 _YAML_ENTRIES = rb"((?>(?:%b(?!kind:|type:)[\w.-]{1,253}: [^\s\\]++){1,200}))" % _NEWLINE
 
@@ -58,6 +67,31 @@ _KEYS_AND_TOKENS = (
     rb"(eyjhdxrocy[a-z0-9+/=]+)",  # a Docker config.json in base64
     rb"\.(?<=\b[a-z0-9]{6}\.)(?=[a-z]{0,15}\d)([a-z0-9]{16})\b(?![.-]\w)",  # a bootstrap token
     rb"bearer ((?=[a-z]{0,40}[\d_.-]\w)[\w.~+/=-]{12,})",
+    rb"basic ((?=[a-z]{0,40}[\d+/=])(?>(?:[a-z0-9+/]{4}){2,})(?:[a-z0-9+/]{2,3}={1,2})?)(?![\w.-])",
+)
+# Providers give their tokens a prefix, so that scanners can find them.
+_PROVIDER_TOKENS = (
+    rb"k_(?<=\b[sr]k_)(?:live|test)_(\w{6,})",  # Stripe
+    rb"gh(?<!\wgh)[opsur]_(\w{20,})",
+    rb"github_pat_(\w{20,})",
+    rb"glpat-([\w-]{16,})",
+    rb"xox[abeprs]-([\w-]{10,})",  # Slack
+    rb"hooks\.slack\.com/services/([\w/]+)",
+    rb"sk-(?<![\w-]sk-)(?=[\w-]{0,40}?[a-z0-9]{20})([\w-]+)",  # OpenAI and others
+    rb"aiza(?<!\waiza)([\w-]{35})\b",  # Google
+    rb"hvs\.(?<!\whvs\.)([\w-]{20,})",  # Vault
+)
+# A header with any name can carry a credential.
+_IN_HEADERS = (
+    # --manifest-url-header=X-Key:SECRET, "header": "X-Key: SECRET", curl --header 'X-Key: SECRET'
+    rb"header(?:(?<=-header)%b(?=%b)|s?%b)(?:%b)?(?<! )[\w-]{1,64}: ?((?>(?:(?! -)%b)+))"
+    % (_GAP, _QUOTE, _ASSIGN, _QUOTE, _IN_LINE),
+    rb" -h (?=%b)%b(?!(?:accept|content-type|host|user-agent):)[\w-]{1,64}: "
+    rb"(?!(?:\w{1,9} )?\$)((?>%b+))" % (_QUOTE, _QUOTE, _IN_LINE),
+    # header={"X-Key":["SECRET"]}, headers=map[X-Key:[SECRET]]
+    rb"headers?%b\{(?=%b[a-z\d-]{1,64}%b)([^{}\n]+)" % (_ASSIGN, _QUOTE, _QUOTE),
+    rb"headers?%b(?:%b)?map\[((?>(?:[\w-]{1,64}:\[[^\[\]\n]{0,4000}\] ?)+))" % (_ASSIGN, _QUOTE),
+    rb"cookie%b(?:%b|\[){0,2}[\w.-]{1,64}=((?>%b+))" % (_ASSIGN, _QUOTE, _IN_LINE),
 )
 _IN_URLS = (
     # The credentials in a URL. A password may contain a slash or an at sign.
@@ -108,19 +142,23 @@ _IN_SECRETS = (
     rb"kind%b%bsecret%b.{0,4000}?%bdata%b\{([^{}\n]+)" % (_ASSIGN, _QUOTE, _QUOTE, _QUOTE, _ASSIGN),
     rb"stringdata%b\{([^{}\n]+)" % _ASSIGN,
 )
-_SHAPES = _KEYS_AND_TOKENS + _IN_URLS + _IN_KUBEADM_OUTPUT + _IN_COMMANDS + _IN_TEXT + _IN_SECRETS
+_SHAPES = (
+    *(_KEYS_AND_TOKENS + _PROVIDER_TOKENS + _IN_HEADERS + _IN_URLS + _IN_KUBEADM_OUTPUT),
+    *(_IN_COMMANDS + _IN_TEXT + _IN_SECRETS),
+)
 
 # Secrets by name
 
 # The endings of names whose values are secret, as in `DB_PASSWORD=...` or `--token ...`.
 _NAMES = (
     rb"pass(?:word|wd|phrase|(?<![a-z]pass))",
-    rb"pwd",
+    rb"pw(?:d|(?<=_pw))",
     rb"token(?<!initial-cluster-token)",
     rb"secret",
     rb"key(?:-data)?",
     rb"auth(?:orization)?",
     rb"credentials?",
+    rb"signature",
 )
 # The names that always precede a secret. In Kubernetes' logs, the rest of `_NAMES` also precede
 # the names of objects and files, as in `secret="kube-system/ca"`.
@@ -128,7 +166,22 @@ _CERTAIN_NAME = re.compile(
     rb"(?:(?i:password|passwd|passphrase|token|authorization|key-data"
     rb"|(?:client|token|jwt|session|cookie|shared|api)[-_]?secret"
     rb"|(?:certificate|api|access|secret|private|encryption)[-_]?key)"
-    rb"|_pass|_(?:PASS|PWD|SECRET)|\bAUTH)\Z"
+    rb"|_pass|_(?:PASS|PWD?|SECRET)|\bAUTH)\Z"
+)
+# Kubernetes logs a Secret as `secret="NAMESPACE/NAME"`. Any other value may be the secret itself.
+_BARE_SECRET = re.compile(rb"(?i)(?<![\w.-])secret\Z")
+_NAMESPACED_NAME = re.compile(rb"[a-z0-9.-]*/[a-z0-9./_-]+")
+# A password can contain spaces, unless it is a word of a command or a URL.
+_PASSWORD_NAME = re.compile(rb"(?i)(?<![\w.?&%-])(?!-)[\w.-]*(?:pass(?:word|wd|phrase)?|pwd)\Z")
+# It ends with its line or string, or at the next field, flag or part of a wrapped error.
+_MORE_WORDS = re.compile(
+    rb"(?<!:)(?>(?:(?![,;]? +(?:-|[\w.-]{1,64}=|[A-Z]\w{1,63}:\S)|[,;] ?[\w.-]{1,64}[=:])"
+    rb"(?!: |[ \t]*+[\r\n])"
+    rb"(?![)}\]]{1,8}+(?!\w))(?: +|%b))*)(?<! )" % _IN_LINE
+)
+# What follows is the reason, as in "failed to read the password: permission denied".
+_FAILED_READ = re.compile(
+    rb"(?i)\b(?:read|get|load|fetch|retrieve|reading|getting|loading) (?:\w+ ){0,2}password\Z"
 )
 # The text between a name and its value: `", "value": `, `=`, a gap, or `: bearer `.
 _AFTER_NAME = (
@@ -141,6 +194,8 @@ _VALUE_GROUP = 2
 # How many bytes around a name decide whether its value is a secret.
 _NAME_BYTES = 80
 _VALUE_BYTES = 100
+# How far before a question mark a slash shows that it starts a URL's query.
+_URL_BYTES = 300
 # A space alone separates a value only from a flag, or from a keyword of Redis or SQL.
 _FLAG = re.compile(rb"(?<![\w-])(?:--?[\w.-]*|AUTH|PASSWORD)\Z")
 # Values such as `true`, `<nil>` and `***`.
@@ -154,9 +209,32 @@ _NOT_SECRET = re.compile(
 # `kube-system/coredns`, `Opaque` or `/etc/ssl/key`.
 _OBJECT_NAME = re.compile(rb"(?>(?:[a-z0-9]{0,19}+[-./:_])*)[a-z0-9]{0,19}|[A-Za-z]{1,19}|/.*/.*")
 # A long hexadecimal or base64 string.
-_RANDOM_KEY = re.compile(rb"[0-9a-f]{32,}|(?=.*[A-Z])(?=.*\d)[A-Za-z0-9+/]{24,}=*")
+_RANDOM_KEY = re.compile(rb"[0-9a-f]{32,}|(?=.*[A-Z])(?=.*\d)[A-Za-z0-9+/]{24,}=*(?:;.*)?")
 # A wrapped error, as in "failed to fetch token: connection refused".
 _SENTENCE = re.compile(rb"[a-z] (?!pass)[a-z]{1,20}: (?:[A-Za-z][a-z]{0,20}:? \S|EOF)")
+
+# Flags, variables and URL parameters
+
+_FLAG_OR_VARIABLE = re.compile(
+    rb"(?P<flag>--(?<![\w-]--)[\w.-]{1,80}+)(?:=|%b(?!(?:%b)?-))" % (_GAP, _QUOTE)
+    + rb"|(?:(?<![\w.-])|(?<=\\n))(?P<variable>[A-Z][A-Z\d_]{3,80}+)(?:=|,Value:)"
+)
+# These hold a directory, or identify a rejected certificate.
+_PUBLIC_VARIABLES = frozenset({b"OLDPWD", b"AKID", b"SKID"})
+# A part of a value that is not a word, a number or a name that Kubernetes generates.
+_RANDOM_PART = re.compile(
+    rb"(?<![A-Za-z\d])(?=[A-Za-z]*\d)"
+    rb"(?:(?=\d*[A-Za-z])[A-Za-z\d]{16}|(?=[a-z\d]*[A-Z])(?=[A-Z\d]*[a-z])[A-Za-z\d]{9})"
+)
+_QUERY = re.compile(rb"""\?(?<=[\w/]\?)((?>(?:[^\s"'<>\\]|\\{1,4}u0026)+))""")
+_PARAMETER = re.compile(rb"(?:\\{1,4}u0026|&amp;|&)?(?:([\w.%-]{1,64})=)?([^&\\]*)")
+# The parameters of Kubernetes, of registries and of databases, in which errors show their cause.
+_PUBLIC_PARAMETER = re.compile(
+    rb"\w+Selector|resourceVersion\w*|field(?:Manager|Validation)|dryRun|propagationPolicy|since\w+"
+    rb"|container|command|exclude|include\w+|ns|scope|service|digest|ssl_?mode|charset|format"
+    rb"|cmd|host|protocol|request"  # agnhost, which verify's checks call
+)
+_PUBLIC_VALUE = re.compile(rb"(?:(?i:true|false|verbose|watch|\[?redacted)|[\d.hms]{0,10}|.{1,3})")
 
 
 def _by_shape(lower: bytes) -> Iterator[tuple[int, int]]:
@@ -180,13 +258,18 @@ def _by_name(ending: bytes, text: bytes, lower: bytes) -> Iterator[tuple[int, in
             continue
         if name["gap"] and not _FLAG.search(up_to_name):
             continue
+        if name["after"] == b": " and _FAILED_READ.search(up_to_name):
+            continue
         # Test only a value's start, because the search continues inside one that is kept.
         start = name.end("after")
         head = _VALUE_PATTERN.match(text, start, start + _VALUE_BYTES)
         if head and _is_secret(up_to_name, head[_VALUE_GROUP]):
             value = _VALUE_PATTERN.match(text, start) or head
-            yield value.span(_VALUE_GROUP)
             position = value.end()
+            if not (value["quote"] or name["gap"]) and _PASSWORD_NAME.search(up_to_name):
+                position = (_MORE_WORDS.match(text, position) or value).end()
+            is_wrapped_error = text.startswith(b": ", position - 1)
+            yield value.start(_VALUE_GROUP), position - 1 if is_wrapped_error else position
 
 
 def _is_secret(name: bytes, value: bytes) -> bool:
@@ -195,6 +278,50 @@ def _is_secret(name: bytes, value: bytes) -> bool:
         return False
     if _CERTAIN_NAME.search(name):
         return True
-    if name.lower().endswith(b"key"):
+    if name.lower().endswith((b"key", b"signature")):
         return bool(_RANDOM_KEY.fullmatch(value))
+    if _BARE_SECRET.search(name):
+        return not _NAMESPACED_NAME.fullmatch(value)
     return not _OBJECT_NAME.fullmatch(value)
+
+
+def _in_flags_and_variables(text: bytes) -> Iterator[tuple[int, int]]:
+    """Yield the span of each value whose name suggests a credential, and of random variables."""
+    position = 0
+    while name := _FLAG_OR_VARIABLE.search(text, position):
+        position = name.end()
+        head = _VALUE_PATTERN.match(text, position, position + _VALUE_BYTES)
+        if not head or name["variable"] in _PUBLIC_VARIABLES:
+            continue
+        value = head[_VALUE_GROUP]
+        if _NOT_SECRET.fullmatch(value) or value.startswith((b"$", b"[REDACTED")):
+            continue
+        # Other rules find the secrets within a list of flags, a path or a URL.
+        is_one_word = name["variable"] and not value.startswith((b"-", b"/")) and b":" not in value
+        is_random = is_one_word and _RANDOM_PART.search(value)
+        if is_random or _has_secret_name(name["flag"] or name["variable"], value):
+            whole = _VALUE_PATTERN.match(text, position) or head
+            yield whole.span(_VALUE_GROUP)
+            position = whole.end()
+
+
+def _in_queries(text: bytes) -> Iterator[tuple[int, int]]:
+    """Yield the span of each value in a URL's query, unless it is known to be harmless.
+
+    A parameter with any name can sign a URL, such as `sig` or `X-Amz-Signature`.
+    """
+    for query in _QUERY.finditer(text):
+        if not re.search(rb"/\S*\Z", text[max(0, query.start() - _URL_BYTES) : query.start()]):
+            continue
+        end = query.start(1) + len(query[1].rstrip(b".,:;)]}"))
+        for parameter in _PARAMETER.finditer(text, query.start(1), end):
+            name, value = parameter[1] or b"", parameter[2]
+            if _NOT_SECRET.fullmatch(value) or value.startswith(b"[REDACTED"):
+                continue
+            is_public = _PUBLIC_PARAMETER.fullmatch(name) or _PUBLIC_VALUE.fullmatch(value)
+            if not is_public or _has_secret_name(name, value):
+                yield parameter.span(2)
+
+
+def _has_secret_name(name: bytes, value: bytes) -> bool:
+    return node_rules.is_secret(name.decode().lstrip("-"), value.decode(errors="replace"))

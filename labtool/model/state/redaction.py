@@ -1,4 +1,7 @@
-"""Removes secrets from logs: those that a lab is known to have, and text that looks like one."""
+"""Removes secrets from text: those that a lab is known to have, and whatever looks like one.
+
+Every file that is meant to be shared, and every log line that labtool quotes, passes through it.
+"""
 
 from __future__ import annotations
 
@@ -21,6 +24,10 @@ _KEY_TEXT = re.compile(rb"[A-Za-z0-9+/]{24,}")
 _KEY_BLOCK = re.compile(
     rb"-----BEGIN [A-Z ]*PRIVATE KEY-----\r?\n(?>(?:.{0,200}?[A-Za-z0-9+/=]{4}\r?\n){1,120})"
 )
+# The last lines of a log can start in the middle of a key.
+_KEY_END = re.compile(rb"-----END [A-Z ]{0,40}PRIVATE KEY-----")
+_KEY_LINE = re.compile(rb"[A-Za-z0-9+/=]{24,76}|[A-Za-z0-9+/]+=+|(?=.*[A-Z])(?:[A-Za-z0-9+/]{4})+")
+_KEY_BYTES = 16384
 
 
 class Redactor:
@@ -52,12 +59,21 @@ class Redactor:
             for body in _PRIVATE_KEY.findall(path.read_bytes()):
                 self._key_lines.update(_KEY_TEXT.findall(body))
 
-    def __call__(self, text: bytes) -> bytes:
+    def __call__(self, text: bytes, *, by_name: bool = True) -> bytes:
         """Return the text with a mark in place of each secret."""
         # Patterns find the ends of a line by its line breaks, so the first and last need them too.
         padded = b"\n" + _KEY_BLOCK.sub(MARK + b"\n", text) + b"\n"
-        spans = [*self._known_secrets(padded), *credential_patterns.find(padded)]
+        spans = [*self._known_secrets(padded), *credential_patterns.find(padded, by_name=by_name)]
+        spans += _rest_of_keys(padded)
         return _with_marks(padded, spans)[1:].removesuffix(b"\n")
+
+    def text(self, text: str) -> str:
+        """Return a string with a mark in place of each secret."""
+        return self(text.encode(errors="replace")).decode(errors="replace")
+
+    def sentence(self, text: str) -> str:
+        """Redact one of labtool's own sentences, in which a reason may follow `token:`."""
+        return self(text.encode(errors="replace"), by_name=False).decode(errors="replace")
 
     def _known_secrets(self, text: bytes) -> Iterator[tuple[int, int]]:
         """Yield the span of each of the lab's secrets, and of each line of its private keys."""
@@ -67,6 +83,23 @@ class Redactor:
         for match in _KEY_TEXT.finditer(text):
             if match[0] in self._key_lines:
                 yield match.span()
+
+
+def _rest_of_keys(text: bytes) -> Iterator[tuple[int, int]]:
+    """Yield the span of each line of base64 directly above the END line of a private key."""
+    previous_end = 0
+    for key_end in _KEY_END.finditer(text):
+        start = max(previous_end, key_end.start() - _KEY_BYTES)
+        *lines, prefix = text[start : key_end.start()].split(b"\n")
+        line_end = key_end.start() - len(prefix) - 1
+        for line in reversed(lines):
+            word = line.rstrip(b"\r").rpartition(b" ")[2]
+            if not _KEY_LINE.fullmatch(word):
+                break
+            word_start = line_end - len(line) + line.rindex(word)
+            yield word_start, word_start + len(word)
+            line_end -= len(line) + 1
+        previous_end = key_end.end()
 
 
 def _with_marks(text: bytes, spans: list[tuple[int, int]]) -> bytes:

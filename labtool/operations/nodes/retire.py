@@ -12,6 +12,7 @@ from labtool.errors import ProviderError
 from labtool.model.plan.components import CLUSTER, RunsAs
 from labtool.model.plan.node import Node
 from labtool.model.plan.topology import Topology
+from labtool.model.state.redaction import Redactor
 from labtool.operations.restart import leader, pods_and_units
 from labtool.provision.providers import Provider
 
@@ -35,9 +36,10 @@ def etcd_log_tail(provider: Provider, topology: Topology, node: Node) -> str:
     """Return the last lines of a node's etcd log."""
     script = _POD_LOG if node.role in CLUSTER else _UNIT_LOG
     try:
-        return provider.execute(topology, node, ["sh", "-c", script]).output.strip()
+        log = provider.execute(topology, node, ["sh", "-c", script]).output
     except ProviderError:
         return ""
+    return Redactor(topology).text(log.strip())
 
 
 def stop_components(provider: Provider, topology: Topology, node: Node, *, member: bool) -> None:

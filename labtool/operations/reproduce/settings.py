@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -22,10 +21,6 @@ _FREE_TEXT = (
     "extra_args", "extra_volumes", "kubelet_config", "kube_proxy_config", "nodes", "registries",
 )  # fmt: skip
 _VARIABLES = ("group_vars", "host_vars")
-# The kubelet's flag for HTTP headers. A header with any name can carry a credential.
-_HEADER_FLAG = "manifest-url-header"
-# So can a query parameter with any name, such as `sig`.
-_URL_WITH_QUERY = re.compile(r"://[^\s?]*\?\S")
 _CREDENTIAL = "a value that looks like a credential"
 
 
@@ -145,13 +140,11 @@ def _without_secrets(
     """Return a section without the entries that look like credentials, and list those."""
 
     def omit(name: str) -> None:
-        portable.omitted[redact(f"{path}.{name}".encode()).decode()] = _CREDENTIAL
+        portable.omitted[redact.text(f"{path}.{name}")] = _CREDENTIAL
 
     kept: dict[str, Any] = {}
     for key, value in section.items():
-        if value and key == _HEADER_FLAG:
-            omit(key)
-        elif isinstance(value, dict):
+        if isinstance(value, dict) and not (value and key.lower().endswith("header")):
             kept[key] = _without_secrets(value, f"{path}.{key}", redact, portable)
         elif value and isinstance(value, list | tuple):
             secret = [i for i, item in enumerate(value) if _is_secret(key, item, redact)]
@@ -159,18 +152,18 @@ def _without_secrets(
                 omit(f"{key}.{index}")
             if harmless := [item for i, item in enumerate(value) if i not in secret]:
                 kept[key] = harmless
-        elif _is_secret(key, value, redact):
+        elif _is_secret(key, value, redact, is_flag=not path.endswith(".labels")):
             omit(key)
         else:
             kept[key] = value
     return kept
 
 
-def _is_secret(key: str, value: object, redact: Redactor) -> bool:
+def _is_secret(key: str, value: object, redact: Redactor, *, is_flag: bool = True) -> bool:
     if not value:
         return False
-    flag = f"--{key}={value}"
-    return bool(_URL_WITH_QUERY.search(flag)) or redact(flag.encode()) != flag.encode()
+    setting = f"--{key}={value}" if is_flag else f"{key}={value}"
+    return redact.text(setting) != setting
 
 
 def _omit_invalid(portable: Portable, topology: Topology) -> None:

@@ -20,6 +20,7 @@ from typing import Any
 
 from labtool.console import Console
 from labtool.errors import AnsibleError
+from labtool.model.state.redaction import Redactor
 from labtool.paths import asset, private_dir
 from labtool.process import ansible_locale, clean_environment
 from labtool.provision.ansible import literals
@@ -192,7 +193,7 @@ class Playbook:
             tail = self._log.read_text(encoding="utf-8", errors="replace").splitlines()[-15:]
             return AnsibleError(
                 f"playbook {self.name} failed with exit code {code}",
-                cause="\n".join(tail),
+                cause=Redactor(None).text("\n".join(tail)),
                 next_step=f"less {self._log}",
             )
         hosts = ", ".join(dict.fromkeys(f["host"] for f in failures))
@@ -200,6 +201,6 @@ class Playbook:
         cause = "\n".join(part for part in (first["message"], first.get("output", "")) if part)
         return AnsibleError(
             f"task {first['task']!r} failed on {hosts}",
-            cause=cause,
+            cause=Redactor(None).text(cause),
             next_step=f"fix the cause and run the same command again; full log: {self._log}",
         )

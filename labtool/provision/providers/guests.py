@@ -23,6 +23,7 @@ from labtool.model.plan.components import CLUSTER
 from labtool.model.plan.node import Node
 from labtool.model.plan.topology import Topology
 from labtool.model.spec import networks
+from labtool.model.state.redaction import Redactor
 from labtool.provision.artifacts.container_images.engine_images import readable_log
 from labtool.provision.host import container_exec
 from labtool.provision.providers import docker_isolation
@@ -122,7 +123,8 @@ def _console_tail(api: APIClient, node: Node, started_at: str, lines: int) -> st
     """Return the end of the console log, without earlier boots and control characters."""
     since = dt.datetime.fromisoformat(started_at).timestamp()
     text: str = api.logs(node.machine, since=since, tail=lines).decode(errors="replace")
-    return re.sub(r"\x1b(\[[0-9;?]*[A-Za-z]|.)|[\x00-\x08\x0b-\x1f\x7f]", "", text).strip()
+    text = re.sub(r"\x1b(\[[0-9;?]*[A-Za-z]|.)|[\x00-\x08\x0b-\x1f\x7f]", "", text)
+    return Redactor(None).text(text.strip())
 
 
 def write_names(topology: Topology, node: Node) -> bool:

@@ -6,15 +6,31 @@ A row is one run of a check: on a node, on a pair of nodes such as `m1>m2`, or o
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
+from dataclasses import replace
+from functools import cached_property
 
 from labtool.diagnosis.root_cause.model import NODE, Kind, Part
 from labtool.diagnosis.root_cause.upstream_errors import has_tls_error
 from labtool.model.plan.node import Node
 from labtool.model.plan.topology import Topology
+from labtool.model.state.redaction import Redactor
 from labtool.provision.providers import start_hint
 from labtool.verify.model import CheckFailed, Row
 from labtool.verify.results import Failure
 from labtool.verify.running import logs
+
+
+def redacted(failure: Failure, redactor: Redactor) -> Failure:
+    """Remove the secrets from the requests, responses and logs that a failure quotes."""
+    clean = redactor.text
+    return replace(
+        failure,
+        what=clean(failure.what),
+        tried=clean(failure.tried),
+        got=clean(failure.got),
+        log=clean(failure.log),
+        fix=clean(failure.fix),
+    )
 
 
 class Failures:
@@ -35,7 +51,14 @@ class Failures:
         return next((node for node in row.nodes if node in self._off), "")
 
     def describe(self, row: Row, error: BaseException) -> Failure:
-        """Return the details of a failed check."""
+        """Return the details of a failed check, without secrets."""
+        return redacted(self._describe(row, error), self._redactor)
+
+    @cached_property
+    def _redactor(self) -> Redactor:
+        return Redactor(self._topology)
+
+    def _describe(self, row: Row, error: BaseException) -> Failure:
         lab = self._topology.name
         component = logs.component(self._topology, row)
         if stopped := self.stopped_node(row):

@@ -16,8 +16,10 @@ from pathlib import Path
 from labtool import paths
 from labtool.errors import UsageError
 from labtool.model.plan.topology import Topology
+from labtool.model.state.redaction import Redactor
 from labtool.verify.results import Failure, Result
 from labtool.verify.running import child
+from labtool.verify.running.failures import redacted
 
 # pytest's configuration files, in its order of precedence.
 _CONFIGURATIONS = (
@@ -134,6 +136,7 @@ class UserTests:
                 got=event["got"],
                 next_step=f"labtool verify {topology.name} {rerun_path}",
             )
+            failure = redacted(failure, Redactor(topology))
         return Result(
             id=f"{self.directory.name}/{test}",
             name=f"{self.directory.name}/{name}",

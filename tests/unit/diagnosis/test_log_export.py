@@ -20,6 +20,7 @@ from labtool.model import pki
 from labtool.model.pki.certificates import key_pem, new_key
 from labtool.model.state import lab
 from labtool.model.state.redaction import Redactor
+from labtool.provision.providers.selection import provider_for
 from tests.helpers import plans
 
 PASSWORD = 'p@ss w/"ord'
@@ -176,3 +177,21 @@ def test_log_export_reports_an_unreadable_credentials_file(topology, tmp_path):
 def test_log_export_rejects_arguments_that_it_would_ignore(args, message, capsys):
     assert cli.run(["logs", *args]) == 2
     assert message in capsys.readouterr().err
+
+
+def test_log_export_has_no_signed_url_or_header_of_the_settings(tmp_path, monkeypatch):
+    monkeypatch.setenv("DOCKER_HOST", f"unix://{tmp_path}/absent.sock")
+    flags = {
+        "manifest-url": "https://store.test/pods.yaml?sig=hunter2",
+        "manifest-url-header": "X-Id:hunter2",
+        "max-pods": "50",
+    }
+    config = {"staticPodURLHeader": {"X-Id": ["hunter2"]}}
+    planned = plans.plan("1-node", extra_args={"kubelet": flags}, kubelet_config=config)
+    lab.save(planned)
+    log_export.export(planned, provider_for, tmp_path / "logs.tar.gz")
+    described = contents(tmp_path / "logs.tar.gz")["topology.json"]
+    assert "hunter2" not in described
+    exported = json.loads(described)["spec"]["extra_args"]["kubelet"]
+    assert exported["manifest-url"] == "https://store.test/pods.yaml?sig=[REDACTED]"
+    assert exported["max-pods"] == "50"

@@ -456,7 +456,15 @@ def test_host_in_a_log_is_neither_contacted_nor_blamed(data):
 
 def test_credentials_in_a_logged_url_are_masked(data):
     data |= {key: ["using postgres://app:p@ss@db/shop"] for key in data if key.startswith("logs")}
-    assert links(data, "po/crash")[-1].crash.log == ("using postgres://***@db/shop",)
+    assert links(data, "po/crash")[-1].crash.log == ("using postgres://[REDACTED]@db/shop",)
+
+
+def test_secrets_in_a_quoted_log_are_redacted_but_its_error_is_kept(data):
+    log = ["password: two hunter2", "STRIPE_KEY=hunter2", "fatal: cannot open /data/db"]
+    data |= {key: log for key in data if key.startswith("logs")}
+    chain = links(data, "po/crash")
+    assert "hunter2" not in repr(chain)
+    assert "log: fatal: cannot open /data/db" in chain[-1].evidence
 
 
 def test_logged_denial_is_ignored_once_the_role_allows_the_request(data):

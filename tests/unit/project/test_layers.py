@@ -15,7 +15,7 @@ from tests.helpers.import_graph import MODULES, PACKAGE, imports
 ORDER = (
     *("_moved", "errors", "paths", "console", "process", "wait", "parallel", "junit", "tls"),
     "markup",
-    *("model", "node_scripts", "provision", "preflight", "clients"),
+    *("node_scripts", "model", "provision", "preflight", "clients"),
     *("diagnosis", "verify", "addons", "operations", "etcd", "training"),
     *("collections", "api", "cli", "__main__"),
 )

@@ -72,3 +72,15 @@ def test_verify_suggests_starting_the_node_for_a_failure_on_a_stopped_node(
     failure = Failures(lab, {"m2"}).describe(row, CheckFailed("m2 is off"))
     assert failure.next_step.startswith(first_step)
     assert failure.next_step.endswith("; then labtool verify 3-master 'V-ETCD-HEALTH[m2]'")
+
+
+def test_failure_quotes_logs_and_responses_without_their_secrets(
+    three_masters: Topology, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    log = "password: two hunter2\nlisten tcp :2379: address already in use"
+    monkeypatch.setattr(logs, "last_lines", lambda *_: log)
+    (row,) = check_registry.select(check_registry.rows(three_masters), ["ETCD-HEALTH[m2]"])
+    error = CheckFailed("rejected --token=hunter2", tried="GET /?sig=hunter2", got="secret=hunter2")
+    failure = Failures(three_masters, ()).describe(row, error)
+    assert "hunter2" not in repr(failure)
+    assert failure.log == "password: [REDACTED]\nlisten tcp :2379: address already in use"

@@ -62,7 +62,7 @@ def _validate(classroom: Classroom, request: Request, console: Console) -> None:
     if settings := blueprint.credential_settings(classroom.spec):
         raise UsageError(
             "credentials are not copied to the hosts of a class",
-            next_step=f"remove {', '.join(settings)}, and put the images into a bundle for --bundle",
+            next_step=f"remove {', '.join(settings)}, and pass the images with --bundle",
         )
     if request.bundle:
         offline_bundle.read_contents(request.bundle)

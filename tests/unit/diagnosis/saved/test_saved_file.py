@@ -9,7 +9,7 @@ import random
 import re
 import subprocess
 import sys
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from datetime import UTC, datetime
 from types import SimpleNamespace
 
@@ -330,3 +330,11 @@ def test_save_replaces_no_file_and_is_rejected_during_an_exam(tmp_path, monkeypa
         assert reason in capsys.readouterr().err
     assert (tmp_path / "hosts.ini").read_text() == "m1"
     assert not (tmp_path / "lab.json").exists()
+
+
+def test_signed_url_in_the_settings_is_not_saved(tmp_path):
+    flags = {"kubelet": {"manifest-url": f"https://store.test/pods.yaml?sig={SECRET}"}}
+    inspection = save(recorded(), tmp_path / "first.json")
+    topology = replace(inspection.topology, spec=inspection.topology.spec | {"extra_args": flags})
+    storage.write(tmp_path / "lab.json", replace(inspection, topology=topology), Redactor(None))
+    assert "pods.yaml?sig=REDACTED" in (tmp_path / "lab.json").read_text()

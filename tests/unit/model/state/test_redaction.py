@@ -10,7 +10,7 @@ import timeit
 from pathlib import Path
 
 import pytest
-from hypothesis import given, settings
+from hypothesis import assume, given, settings
 from hypothesis import strategies as st
 
 import labtool
@@ -75,6 +75,23 @@ FORMS = [
     "kind: Secret\nmetadata:\n  name: db\nstringData:\n  dsn: §",
     '{"kind":"Secret","metadata":{"name":"db"},"data":{"dsn":"§"}}',
     """kubectl patch secret db -p '{"stringData":{"dsn":"§"}}'""",
+    "STRIPE_KEY=§",
+    "SENTRY_DSN=§",
+    "OTEL_EXPORTER_OTLP_HEADERS=team=§",
+    "server --session-cookie § --port 80",
+    "secret=§",
+    "password: two §",
+    "db password = don't tell §",
+    "Server=db;Password=two §;Encrypt=true",
+    "EnvVar{Name:DB_PASSWORD,Value:two §,ValueFrom:nil,}",
+    "https://store.test/pods.yaml?sv=2022-11-02&sig=§",
+    "https://store.test/a?X-Amz-Expires=60\\u0026X-Amz-Signature=§",
+    '"GET /reset?code=§&lang=en HTTP/1.1" 200',
+    "kubelet --manifest-url-header=X-Id:§ --v=2",
+    '"manifest-url-header": "X-Id: §"',
+    '"Adding pod URL with HTTP header" header={"X-Id":["§"]}',
+    "curl -H 'X-Id: §' https://shop.test",
+    "Cookie: theme=dark; sid=§",
 ]
 ORDINARY = [
     '"annotations":{"apiserver.latency.k8s.io/authorization":"12.5µs","x/token":"1.2ms"}',
@@ -91,6 +108,27 @@ ORDINARY = [
     "spec.bootstrapToken: Invalid value: cannot be handled as a Secret: v1.Secret: bad data",
     "data:\n  mode: fast\nkind: ConfigMap",
     "PWD=/root; journalctl -u kubelet; invalid bearer token, token has expired",
+    'Get "https://10.0.0.1:6443/api/v1/nodes?fieldSelector=metadata.name%3Dm1&limit=500": EOF',
+    'Get "https://auth.test/token?scope=repository%3Anginx%3Apull&service=registry.test": EOF',
+    "GET /pods/probe:80/proxy/dial?host=10.244.1.2&port=80&request=hostname&protocol=http",
+    "failed to read the db password: open /run/secrets/db: no such file or directory",
+    'FATAL:  password authentication failed for user "shop"; no basic auth credentials',
+    "WORKERS=abc LOG_LEVEL=debug HOSTNAME=web-7d9f8c6b5d-x2x4z LANG=en_US.UTF-8 MEMORY=512Mi",
+    "invalid signature: crypto/rsa: verification error; error reading header: unexpected EOF",
+    '"HashKV":{"header":{"cluster_id":1,"member_id":2}} --requestheader-group-headers=X-Group',
+]
+# What follows a secret often has the reason for a failure.
+WITH_CONTEXT = [
+    'level=error password=§ user=ann err="connection refused"',
+    "failed to connect to host=db password=§: dial tcp 10.0.0.1:5432: connection refused",
+    "Config{Host:db Password:§ Port:5432}",
+    '{"msg":"password: §","error":"denied"}',
+    "mysql --password=§ shop",
+    'Get "https://store.test/a?sig=§": dial tcp: lookup store.test: no such host',
+    "Invalid API Key provided: sk_test_§; see the dashboard",
+    "remote: ghp_§ was revoked",
+    "SESSION_SALT=§ is too short",
+    "AccountName=shop;AccountKey=§;EndpointSuffix=core.test",
 ]
 
 
@@ -114,6 +152,20 @@ def test_secret_is_redacted_in_every_log_format(redact, form):
         assert (result[:7], result[-7:]) == ("before\n", "\nafter\n")
 
 
+@pytest.mark.parametrize("form", WITH_CONTEXT)
+def test_text_around_a_secret_is_kept(redact, form):
+    secret = "q8Zr2LmX0pTb" * 8
+    for text in logged(form.replace("§", secret)):
+        assert redact(text) == text.replace(secret, "[REDACTED]")
+
+
+def test_private_key_is_redacted_if_a_log_starts_in_its_middle(redact):
+    end = f"{'MIGHAgEA' * 8}\nb3JkZXI=\n-----END PRIVATE KEY-----"
+    for text in logged(f"{end}\nlisten: address already in use")[:3]:
+        expected = text.replace("MIGHAgEA" * 8, "[REDACTED]").replace("b3JkZXI=", "[REDACTED]")
+        assert redact(text) == expected
+
+
 def test_certificate_key_on_its_own_line_is_redacted(redact):
     for text in [*logged(f"[upload-certs] Using certificate key:\n{KEY}"), *logged(KEY)[:3]]:
         assert redact(text) == text.replace(KEY, "[REDACTED]")
@@ -131,6 +183,8 @@ def test_any_secret_is_redacted_between_any_lines_and_only_once(redact):
     @given(lines, st.sampled_from(FORMS), st.text(string.ascii_letters + "0189_.~-"), lines)
     @settings(max_examples=300, derandomize=True)
     def check(before, form, middle, after):
+        # Directly after `kind: Secret`, any data would belong to that Secret.
+        assume(not (form.endswith("kind: Secret") and after.startswith("data:")))
         result = redact("\n".join([before, form.replace("§", f"Qz7{middle}Jx9"), after]))
         assert "Qz7" not in result
         assert "Jx9" not in result
@@ -146,7 +200,7 @@ def test_redaction_takes_linear_time_on_any_repeated_fragment(redact):
         # timeit turns off garbage collection, which can take 0.3 s in a pytest process.
         return timeit.timeit(lambda: redact(text), timer=time.process_time, number=1)
 
-    @given(st.sampled_from(FORMS + ORDINARY), st.integers(0, 50), st.integers(1, 25))
+    @given(st.sampled_from(FORMS + ORDINARY + WITH_CONTEXT), st.integers(0, 50), st.integers(1, 25))
     @settings(max_examples=100, derandomize=True)
     def check(line, start, length):
         unit = line[start % len(line) :][:length]
