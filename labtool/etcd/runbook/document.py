@@ -79,7 +79,7 @@ def _numbered(all_stages: Sequence[Stage], prefix: str, start: int) -> dict[str,
 
 def _guards(decision: Decision) -> list[str]:
     if decision.action is Action.ADVANCE:
-        return ["warn_if_outdated", "require_no_survivor"]
+        return ["require_same_settings", "require_no_survivor"]
     return ["require_current", "require_still_broken"]
 
 

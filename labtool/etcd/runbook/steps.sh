@@ -17,9 +17,9 @@ require_current() {
         fail "etcd's settings have changed; write a new runbook"
 }
 
-warn_if_outdated() {
-    [[ $(cat /dev/null "${settings_files[@]}" 2>/dev/null | sha256sum || true) = "$settings_digest"* ]] ||
-        echo "WARNING: etcd's settings have changed. Before you continue, compare them with those in this block."
+require_same_settings() {
+    [ -e use-settings ] || [[ $(cat /dev/null "${settings_files[@]}" 2>/dev/null | sha256sum || true) = "$settings_digest"* ]] ||
+        fail "etcd's settings have changed; write a new runbook. If those in this block are still right: sudo touch $PWD/use-settings"
 }
 
 require_no_survivor() {

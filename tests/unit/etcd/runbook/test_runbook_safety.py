@@ -1,5 +1,6 @@
 """A runbook neither discards data without a choice, nor mixes two histories."""
 
+import hashlib
 import subprocess
 from dataclasses import replace
 from pathlib import Path
@@ -301,6 +302,19 @@ def test_advance_runbook_replaces_surviving_data_only_after_confirmation(tmp_pat
     (tmp_path / file).write_text("data")
     assert "STOPPED" in run(tmp_path, commands)
     (tmp_path / "use-backup").touch()
+    assert not run(tmp_path, commands)
+
+
+def test_advance_runbook_uses_outdated_settings_only_after_confirmation(tmp_path):
+    settings = tmp_path / "etcd.env"
+    settings.write_text("ETCD_NAME=m1")
+    digest = hashlib.sha256(settings.read_bytes()).hexdigest()[:16]
+    commands = f"settings_files=(etcd.env); settings_digest={digest}\n"
+    commands += shell.step("require_same_settings")
+    assert not run(tmp_path, commands)
+    settings.write_text("ETCD_NAME=other")
+    assert "STOPPED" in run(tmp_path, commands)
+    (tmp_path / "use-settings").touch()
     assert not run(tmp_path, commands)
 
 
