@@ -77,6 +77,8 @@ class DrillPlan:
         for deployment in deployments[1:]:
             if result := self._run_after(runs, deployment):
                 runs += (result,)
+            else:
+                runs = (replace(runs[0], not_compared=deployment.name), *runs[1:])
         # without a simulated network, there is no basis for a recommendation
         if self.options.sites is None:
             return DrillSeries(runs)
@@ -91,7 +93,7 @@ class DrillPlan:
             self.console.info(f"Drill with {deployment.name}: {injector.timing}")
             result = runner.run(injector, self.faults, self.console, self.options)
         if all(window.recovered for window in result.windows):
-            injector.wait_for_dependents(self.console)
+            result = replace(result, not_recovered=injector.wait_for_dependents(self.console))
         return replace(result, deployment=deployment)
 
     def _run_after(

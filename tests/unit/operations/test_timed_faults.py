@@ -113,11 +113,11 @@ def test_drill_reports_a_node_that_does_not_return_its_clock(fake_provider, monk
 
 
 @pytest.mark.parametrize(
-    ("pending", "servers_ready", "warning"),
-    [([], True, "wait_ready"), (["w1"], True, "wait_for_api_servers"), (["m1"], False, None)],
+    ("pending", "servers_ready", "error"),
+    [([], True, "wait_ready"), (["w1"], True, "wait_for_api_servers"), (["m1"], False, "")],
 )
-def test_drill_waits_only_for_what_was_ready_and_warns_of_a_timeout(
-    fake_provider, monkeypatch, pending, servers_ready, warning
+def test_drill_waits_only_for_what_was_ready_and_reports_a_timeout(
+    fake_provider, monkeypatch, pending, servers_ready, error
 ):
     def timing_out(name):
         def wait(*_):
@@ -130,12 +130,9 @@ def test_drill_waits_only_for_what_was_ready_and_warns_of_a_timeout(
     monkeypatch.setattr(readiness, "api_servers_ready", lambda _: servers_ready)
     for name in ("wait_ready", "wait_for_api_servers"):
         monkeypatch.setattr(readiness, name, timing_out(name))
-    warnings = []
-    monkeypatch.setattr(Console, "warn", lambda _, text: warnings.append(text))
     injector = lab_injector.LabInjector(etcd_fakes.LAB, as_provider(fake_provider), 5)
     injector.record_readiness()
-    injector.wait_for_dependents(Console(quiet=True))
-    assert warnings == ([f"after the drill: {warning}"] if warning else [])
+    assert injector.wait_for_dependents(Console(quiet=True)) == error
 
 
 def test_drill_kill_fault_stops_kubelet_if_stacked_and_unit_if_external(

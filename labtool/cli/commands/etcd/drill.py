@@ -78,8 +78,8 @@ Examples:
   labtool etcd drill --local --settings etcd.env --compare tuned.env --report drill
 
 \b
-Exit code: 0 passed, 1 failed, 4 no fault had an effect or the linearizability
-check timed out, 5 failed only because of known etcd bugs.""",
+Exit code: 0 passed, 1 failed, 4 no fault had an effect, the linearizability
+check timed out or --compare could not run, 5 failed only because of known etcd bugs.""",
 )
 @click.argument("args", metavar="[LAB] [FAULT...]", nargs=-1)
 @click.option("--local", is_flag=True, help="Use temporary etcd processes instead of a lab.")

@@ -77,8 +77,8 @@ class FaultInjector(Protocol):
     def renew(self) -> None:
         """Renew all server and peer certificates, one member at a time."""
 
-    def wait_for_dependents(self, console: Console) -> None:
-        """Wait until what depends on the members has recovered too. Warn if it does not."""
+    def wait_for_dependents(self, console: Console) -> str:
+        """Wait until what depends on the members has recovered too. Return why it has not."""
 
 
 def url_of(injector: FaultInjector, name: str) -> str:

@@ -263,20 +263,21 @@ class LabInjector:
         elif readiness.api_servers_ready(self._topology):
             self._readiness_wait = readiness.wait_for_api_servers
 
-    def wait_for_dependents(self, console: Console) -> None:
+    def wait_for_dependents(self, console: Console) -> str:
         """Wait until Kubernetes is as ready as it was, which can take longer than for etcd.
 
         An API server that kubeadm configured uses only its local member, and reconnects to it with
         an exponential backoff. The node's kubelet uses only that API server.
         """
         if self._readiness_wait is None:
-            return
+            return ""
         try:
             with console.step("Wait for Kubernetes to recover") as step:
                 self._readiness_wait(self._topology, step.update)
                 step.update("")
         except WaitTimeoutError as error:  # raising would discard the drill's results
-            console.warn(f"after the drill: {error}")
+            return str(error)
+        return ""
 
     @contextmanager
     def reconfigure(self, name: str, flags: Sequence[str], lifetime: float) -> Iterator[None]:

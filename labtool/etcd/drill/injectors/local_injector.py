@@ -166,8 +166,9 @@ class LocalInjector:
             self.cluster.install(snapshot, token, f"--bump-revision={BUMP}", "--mark-compacted")
         self.cluster.wait()
 
-    def wait_for_dependents(self, console: Console) -> None:
+    def wait_for_dependents(self, console: Console) -> str:  # noqa: ARG002 - the interface has it
         """Return at once, because nothing depends on local members."""
+        return ""
 
     def renew(self) -> None:
         """Issue new server and peer certificates for every member."""

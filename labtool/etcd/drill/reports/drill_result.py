@@ -136,6 +136,8 @@ class DrillResult:
         versions: the etcd versions that the members reported.
         extended_load: how much the extended load recorded, by kind; empty if it did not run.
         seed: the user's snapshot that the members were restored from; None if they started empty.
+        not_recovered: why Kubernetes did not recover after etcd had; empty if it did.
+        not_compared: the settings to compare with, if their drill could not run.
     """
 
     name: str
@@ -159,6 +161,8 @@ class DrillResult:
     extended_load: Mapping[str, int] = field(default_factory=dict)
     seed: Seed | None = None
     not_run: tuple[str, ...] = ()  # the faults that were skipped, or followed an early stop
+    not_recovered: str = ""
+    not_compared: str = ""
 
     @property
     def measured(self) -> list[FaultResult]:
@@ -268,12 +272,18 @@ class DrillResult:
         ):
             if matching := [w for w in other_faults if self.outcome(w) == outcome]:
                 parts.append(f"{verb} {list_faults(matching)}")
-        if not self.same_data:
-            parts.append(self.data_problem)
-        if self.consistency.verdict is Verdict.UNKNOWN:
-            parts.append("the linearizability check timed out")
-        sentence = "; ".join(parts)
+        sentence = "; ".join([*parts, *self._other_problems()])
         return sentence[:1].upper() + sentence[1:]
+
+    def _other_problems(self) -> list[str]:
+        """Return the problems that belong to no single fault."""
+        problems = {
+            self.data_problem: not self.same_data,
+            "the linearizability check timed out": self.consistency.verdict is Verdict.UNKNOWN,
+            "Kubernetes did not recover": self.not_recovered,
+            f"the comparison with {self.not_compared} could not run": self.not_compared,
+        }
+        return [problem for problem, applies in problems.items() if applies]
 
     def _survival(self) -> str:
         """Describe which losses of a site or member the cluster survives, if that is known."""
@@ -293,11 +303,14 @@ class DrillResult:
 
     @property
     def verdict(self) -> Verdict:
-        """NO if anything failed, else UNKNOWN if no fault had an effect, else the history's."""
-        if not self.same_data or self.violations or any(w.error for w in self.windows):
+        """NO if anything failed, else UNKNOWN if the drill is incomplete, else the history's."""
+        has_error = self.not_recovered or any(w.error for w in self.windows)
+        if has_error or self.violations or not self.same_data:
             return Verdict.NO
-        untested = self.windows and not self.measured and self.consistency.verdict is Verdict.YES
-        return Verdict.UNKNOWN if untested else self.consistency.verdict
+        is_incomplete = self.not_compared or (self.windows and not self.measured)
+        if is_incomplete and self.consistency.verdict is Verdict.YES:
+            return Verdict.UNKNOWN
+        return self.consistency.verdict
 
     @property
     def verdict_text(self) -> str:

@@ -224,6 +224,8 @@ def list_problems(result: DrillResult) -> list[tuple[str, list[str]]]:
     problems += [(v.what, v.details(result.versions)) for v in result.unexplained]
     if not result.same_data:
         problems.append((result.data_problem, []))
+    if result.not_recovered:
+        problems.append(("Kubernetes did not recover", result.not_recovered.splitlines()))
     return problems
 
 
@@ -287,6 +289,11 @@ def cases(result: DrillResult) -> list[Case]:
         case("watch", "a watch was told everything in order", result.watch_problems),
         case("data", "all members have the same data", [result.data_problem]),
     ]
+    if result.not_recovered:
+        reported.append(case("recovery", "Kubernetes recovers", [result.not_recovered]))
+    if result.not_compared:
+        error = f"the drill with {result.not_compared} could not run"
+        reported.append(case("comparison", "the other settings were tested", [error]))
     if result.extended_load:
         for guarantee in Guarantee:
             messages, untested = _guarantee_outcome(result, guarantee)

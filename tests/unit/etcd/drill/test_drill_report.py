@@ -14,6 +14,7 @@ import pytest
 
 from labtool.cli.commands.etcd.drill import duration
 from labtool.console import Console
+from labtool.errors import LabtoolError
 from labtool.etcd.drill import fault_runner
 from labtool.etcd.drill import runner as drills
 from labtool.etcd.drill.checkers import history
@@ -284,3 +285,32 @@ def test_drill_waits_for_kubernetes_only_if_etcd_recovered(recovered, monkeypatc
     drill = DrillPlan(lambda *_: nullcontext(injector), (), drills.Options(), Console(quiet=True))
     drill.run_series([Deployment()])
     assert bool(waits) is recovered
+
+
+def passed_drill():
+    return replace(drill_result(), windows=(replace(WINDOW, recovered=True),))
+
+
+def series_with(monkeypatch, new_cluster, *deployments):
+    monkeypatch.setattr(drills, "run", lambda *_: passed_drill())
+    drill = DrillPlan(new_cluster, (), drills.Options(), Console(quiet=True))
+    return drill.run_series(deployments)
+
+
+def test_drill_fails_if_kubernetes_does_not_recover(monkeypatch):
+    injector = SimpleNamespace(timing=Timing(), wait_for_dependents=lambda _: "m1 is NotReady")
+    (run,) = series_with(monkeypatch, lambda *_: nullcontext(injector), Deployment()).runs
+    assert (passed_drill().verdict, run.verdict) == (Verdict.YES, Verdict.NO)
+    assert run.headline.endswith("Kubernetes did not recover")
+    assert ("Kubernetes did not recover", ["m1 is NotReady"]) in report.list_problems(run)
+
+
+def test_drill_has_no_verdict_if_the_compared_settings_cannot_run(monkeypatch):
+    def new_cluster(_, deployment):
+        if deployment.name == "tuned.env":
+            raise LabtoolError("etcd did not start")
+        return nullcontext(SimpleNamespace(timing=Timing(), wait_for_dependents=lambda _: ""))
+
+    (run,) = series_with(monkeypatch, new_cluster, Deployment(), Deployment("tuned.env")).runs
+    assert run.verdict is Verdict.UNKNOWN
+    assert run.headline.endswith("the comparison with tuned.env could not run")
