@@ -64,6 +64,11 @@ def _validate(classroom: Classroom, request: Request, console: Console) -> None:
             "credentials are not copied to the hosts of a class",
             next_step=f"remove {', '.join(settings)}, and pass the images with --bundle",
         )
+    if any("@" in mirror for mirror in classroom.spec.get("downloads", {}).get("mirrors", ())):
+        raise UsageError(
+            "the login in downloads.mirrors is not copied to the hosts, where students can be root",
+            next_step="remove it, and pass the downloads with --bundle",
+        )
     if request.bundle:
         offline_bundle.read_contents(request.bundle)
     outgoing.review(classroom, classroom.course or classroom.course_source, console)

@@ -40,3 +40,10 @@ def test_credentials_are_never_copied_to_hosts(create, tmp_path, setting):
     (inventory := tmp_path / "hosts.ini").write_text("")
     error = create(setting, "--share-credentials", "--hosts", inventory, code=2).err
     assert f"remove {setting}" in error
+
+
+def test_login_of_a_download_mirror_is_never_copied_to_hosts(run, tmp_path):
+    (inventory := tmp_path / "hosts.ini").write_text("")
+    (file := tmp_path / "lab.yaml").write_text("downloads: {mirrors: ['https://a:b@files.test']}")
+    error = run("create", "k8s", "--students", 2, "-f", file, "--hosts", inventory, code=2).err
+    assert "login in downloads.mirrors" in error
