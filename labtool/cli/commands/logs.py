@@ -76,5 +76,5 @@ def _export(console: Console, args: tuple[str, ...], file: str) -> None:
         step.update(counted(archive.files, "file"))
     for line in archive.missing:
         console.warn(f"incomplete: {line}")
-    console.info("Redaction is best effort. Check the logs for secrets before you share them.")
+    console.info("Recognizable secrets are redacted. Read the logs before you publish them.")
     console.raw(f"{file}\n")

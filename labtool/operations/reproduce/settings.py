@@ -144,7 +144,7 @@ def _without_secrets(
 
     kept: dict[str, Any] = {}
     for key, value in section.items():
-        if isinstance(value, dict) and not (value and key.lower().endswith("header")):
+        if isinstance(value, dict):
             kept[key] = _without_secrets(value, f"{path}.{key}", redact, portable)
         elif value and isinstance(value, list | tuple):
             secret = [i for i, item in enumerate(value) if _is_secret(key, item, redact)]

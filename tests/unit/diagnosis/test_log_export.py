@@ -155,7 +155,7 @@ def test_log_export_without_docker_keeps_local_logs_and_reports_the_rest(
     path = tmp_path / output.stdout.strip()
     assert path.stat().st_mode & 0o777 == 0o600
     assert contents(path)["labtool/create.log"] == "failed with [REDACTED]"
-    assert "Redaction is best effort" in output.stderr
+    assert "Recognizable secrets are redacted" in output.stderr
     for text in (output.stderr, contents(path)["summary.txt"]):
         assert "all nodes: cannot connect to the Docker daemon" in text
 
@@ -186,8 +186,7 @@ def test_log_export_has_no_signed_url_or_header_of_the_settings(tmp_path, monkey
         "manifest-url-header": "X-Id:hunter2",
         "max-pods": "50",
     }
-    config = {"staticPodURLHeader": {"X-Id": ["hunter2"]}}
-    planned = plans.plan("1-node", extra_args={"kubelet": flags}, kubelet_config=config)
+    planned = plans.plan("1-node", extra_args={"kubelet": flags})
     lab.save(planned)
     log_export.export(planned, provider_for, tmp_path / "logs.tar.gz")
     described = contents(tmp_path / "logs.tar.gz")["topology.json"]

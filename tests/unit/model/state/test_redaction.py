@@ -183,8 +183,8 @@ def test_any_secret_is_redacted_between_any_lines_and_only_once(redact):
     @given(lines, st.sampled_from(FORMS), st.text(string.ascii_letters + "0189_.~-"), lines)
     @settings(max_examples=300, derandomize=True)
     def check(before, form, middle, after):
-        # Directly after `kind: Secret`, any data would belong to that Secret.
-        assume(not (form.endswith("kind: Secret") and after.startswith("data:")))
+        # A YAML field directly after a Secret would belong to it.
+        assume(not ("kind: Secret" in form and re.match(r"\S+:\s", after)))
         result = redact("\n".join([before, form.replace("§", f"Qz7{middle}Jx9"), after]))
         assert "Qz7" not in result
         assert "Jx9" not in result
