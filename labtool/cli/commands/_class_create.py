@@ -38,7 +38,7 @@ _APPROVAL = "Let students run the scripts in {} as root on their nodes?"
 # The parameters of `labtool create` that do not describe a container lab.
 _NOT_FOR_CLASSES = frozenset({
     "name", "provider", "inventory", "groups", "accept_new", "no_kubeconfig", "nodes_only",
-    "dry_run", "as_json",
+    "dry_run", "as_json", "unset",
 })  # fmt: skip
 _LAB_PARAMETERS = [p for p in create.command.params if p.name not in _NOT_FOR_CLASSES]
 

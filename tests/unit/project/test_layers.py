@@ -14,7 +14,7 @@ from tests.helpers.import_graph import MODULES, PACKAGE, imports
 # Each entry may import only itself and those before it (docs/contributing/architecture.md).
 ORDER = (
     *("_moved", "errors", "paths", "console", "process", "wait", "parallel", "junit", "tls"),
-    "markup",
+    *("markup", "verdict"),
     *("node_scripts", "model", "provision", "preflight", "clients"),
     *("diagnosis", "verify", "addons", "operations", "etcd", "training"),
     *("collections", "api", "cli", "__main__"),
