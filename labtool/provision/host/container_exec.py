@@ -25,7 +25,7 @@ from contextlib import closing, contextmanager, nullcontext, suppress
 from http.client import HTTPException
 from typing import Any
 
-from labtool.provision.host import endpoint
+from labtool.provision.host import endpoint, exec_lock
 
 STDOUT, STDERR = 1, 2
 _HEADER_END = b"\r\n\r\n"
@@ -64,10 +64,11 @@ class Exec:
             "Cmd": list(argv), "AttachStdin": stdin, "AttachStdout": True, "AttachStderr": True,
             "Tty": terminal, "Env": list(environment),
         }  # fmt: skip
-        _, response = endpoint.request(f"/containers/{container}/exec", config, timeout=None)
-        self._path = f"/exec/{json.loads(response)['Id']}"
         self.terminal = terminal
-        self.socket = self._open("start", json.dumps({"Detach": False, "Tty": terminal}))
+        with exec_lock.shared(container):
+            _, response = endpoint.request(f"/containers/{container}/exec", config, timeout=None)
+            self._path = f"/exec/{json.loads(response)['Id']}"
+            self.socket = self._open("start", json.dumps({"Detach": False, "Tty": terminal}))
 
     def _open(self, action: str, body: str) -> socket.socket:
         """Send a POST request that upgrades the connection to a raw stream. Return its socket."""

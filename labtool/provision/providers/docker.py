@@ -31,6 +31,7 @@ from labtool.provision.providers import (
     docker_containers,
     docker_isolation,
     docker_networks,
+    docker_pause,
     guests,
 )
 from labtool.provision.providers.docker_access import HostAccess
@@ -297,7 +298,8 @@ class DockerProvider:
     def pause(self, topology: Topology, nodes: Sequence[Node]) -> None:
         """Freeze every process of running nodes; `start` resumes them."""
         states = self.states(topology)
-        in_parallel(self._api.pause, [n.machine for n in nodes if states[n.name] == "running"])
+        running = [n.machine for n in nodes if states[n.name] == "running"]
+        in_parallel(partial(docker_pause.pause, self._api), running)
 
     def delete(self, lab: str) -> list[str]:
         """Remove every container, volume and network with the lab's label.

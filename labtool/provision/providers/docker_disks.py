@@ -27,7 +27,7 @@ from labtool.model.plan.topology import Topology
 from labtool.model.spec.storage_names import SHARED_DIRECTORY
 from labtool.node_scripts.file_tree import HOST_XATTRS
 from labtool.provision.host import container_exec, engine, uploads
-from labtool.provision.providers import docker_changes, docker_isolation, guests
+from labtool.provision.providers import docker_changes, docker_isolation, docker_pause, guests
 from labtool.provision.providers.docker import DockerProvider, in_parallel
 from labtool.provision.providers.docker_changes import HOLD_FILE, Changes
 from labtool.provision.providers.docker_labels import LABEL_LAB
@@ -140,7 +140,7 @@ class PausedNodes:
         stopped = [n for n in self._topology.nodes if states[n.name] not in {"running", "paused"}]
         guests.flush_disks([n for n in running if n in self._topology.vm_nodes])
         try:
-            in_parallel(lambda n: self._api.pause(n.machine), running)
+            in_parallel(lambda n: docker_pause.pause(self._api, n.machine), running)
             self.hold(stopped)
             yield
         finally:
@@ -157,7 +157,7 @@ class PausedNodes:
             lambda n: self._api.put_archive(n.machine, "/", uploads.as_tar({HOLD_FILE: b""})), nodes
         )
         self._provider.start_containers(self._topology, nodes)
-        in_parallel(lambda n: self._api.pause(n.machine), nodes)
+        in_parallel(lambda n: docker_pause.pause(self._api, n.machine), nodes)
 
     def stop_held(self, nodes: Sequence[Node]) -> None:
         """Stop nodes that `hold` started, before any of their services can run."""
