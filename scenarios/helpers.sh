@@ -422,6 +422,14 @@ capability_names() {
   echo "${names:-none}"
 }
 
+# _network_change_age: print the seconds since the latest change to a Service, its endpoints, an Ingress or a
+# NetworkPolicy in the scenario's namespaces or in kube-system. labtool repeats a check that fails right after one.
+_network_change_age() {
+  kc get services,endpointslices,ingresses,networkpolicies -A --show-managed-fields -o json --request-timeout=$((3 * PACE))s |
+    jq --arg NS "$NS" '[.items[].metadata | select(.namespace | test("^(kube-system|\($NS)(-[a-z].*)?)$")) |
+      .managedFields[]?.time | values | fromdate] | max | values | now - . | floor'
+}
+
 # http_status CODE: describe curl's %{http_code}, which is 000 without a response
 http_status() { if [ "${1:-000}" = 000 ]; then echo "no response"; else echo "HTTP $1"; fi; }
 

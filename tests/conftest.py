@@ -181,6 +181,8 @@ def _isolated_home(
     # A command that runs in this process would leave its download settings behind.
     monkeypatch.setattr("labtool.model.spec.downloads._overrides", {})
     monkeypatch.setattr("labtool.model.pki.store.new_key", KeyPool().new_key)
+    # The timer of an exam would outlive the test, and would not see its simulated nodes.
+    monkeypatch.setattr("labtool.provision.in_container.background.start", lambda _: None)
     monkeypatch.setenv("LABTOOL_HOME", str(tmp_path / "labtool-home"))
     for name in ("LABTOOL_CACHE", "LABTOOL_PYTHON", "KUBECONFIG", "DOCKER_HOST"):
         monkeypatch.delenv(name, raising=False)

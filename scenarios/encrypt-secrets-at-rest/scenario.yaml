@@ -30,6 +30,7 @@ topology: 1-node
 exams:
   cks: [secrets]
 only: [etcd on masters]
+rolls_back: true
 minutes: 12
 begin: m1
 requires:

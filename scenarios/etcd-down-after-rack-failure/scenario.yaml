@@ -27,6 +27,7 @@ docs:
 topology: 3-master
 only: [3 masters, etcd on masters, not stock]
 series: etcd
+rolls_back: true
 minutes: 20
 begin: m2
 requires:

@@ -25,6 +25,7 @@ docs:
 topology: 3-master
 only: [3 masters, etcd on masters, not stock]
 series: etcd
+rolls_back: true
 minutes: 11
 begin: m2
 requires:

@@ -26,6 +26,7 @@ docs:
 topology: 3-master
 only: [3 masters, etcd on masters, not stock]
 series: etcd
+rolls_back: true
 minutes: 10
 begin: m1
 requires:

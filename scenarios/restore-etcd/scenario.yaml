@@ -24,6 +24,7 @@ topology: 1-node
 only: [etcd on masters]
 domain: architecture
 competencies: [lifecycle, high-availability]
+rolls_back: true
 minutes: 15
 begin: m1
 requires:

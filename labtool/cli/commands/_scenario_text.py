@@ -1,6 +1,6 @@
 """Formats practice scenarios for `labtool scenario`, `exam` and `learn`.
 
-It renders a task, its check results, hints and solutions as text, JSON or HTML. `say` translates a
+It renders a task, its check results and hints as text, JSON or HTML. `say` translates a
 fixed label into the selected language.
 """
 
@@ -14,7 +14,8 @@ from typing import Any
 from rich.text import Text
 
 from labtool.model.plan.topology import Topology
-from labtool.training.scenarios import pages, solution_text
+from labtool.training.challenges import history
+from labtool.training.scenarios import pages
 from labtool.training.scenarios.attempts import Attempt
 from labtool.training.scenarios.grading import CheckResult, CheckState
 from labtool.training.scenarios.model import LocalizedText, Scenario
@@ -102,33 +103,10 @@ def next_hint(lab: str, attempt: Attempt, language: str) -> Text:
     for number, hint in enumerate(hints[: attempt.hints], start=1):
         text.append(f"{say('hint', language)} {number} / {len(hints)}: ", style="bold")
         text.append(f"{hint.in_language(language).strip()}\n")
+    if history.next_hint_fails(attempt):
+        text.append(say("cause costs", language), style="yellow")
     if attempt.hints > len(hints):
         text.append(f"{say('no more hints; next', language)}: labtool scenario solve {lab}")
-    return text
-
-
-def solution(scenario: Scenario, selected: int, language: str, namespace: str) -> Text:
-    """Format a solution's steps, the explanation, common mistakes and alternatives."""
-    if scenario.challenge:  # its explanation has the steps
-        return Text(scenario.explanation.in_language(language))
-    chosen = scenario.solutions[selected - 1]
-    text = Text(f"{say('solution', language)}: {chosen.name.in_language(language)}\n", style="bold")
-    steps = [(step.where, solution_text.expand(step.do, namespace)) for step in chosen.steps]
-    for where, lines in steps:
-        text.append(f"\n{where}:\n", style="bold")
-        for line in lines.splitlines():
-            text.append(f"    {line}\n", style="cyan not bold")
-    if helpers := solution_text.helpers_used(lines for _, lines in steps):
-        location = f"{say('defined in', language)} {solution_text.helpers_file()}"
-        text.append(f"\n{', '.join(helpers)}: {location}\n", style="dim not bold")
-    text.append(f"\n{scenario.explanation.in_language(language).strip()}\n", style="not bold")
-    for mistake in scenario.mistakes:
-        name = mistake.name.in_language(language)
-        text.append(f"\n{say('common mistake', language)}: {name}", style="not bold")
-    for number, other in enumerate(scenario.solutions, start=1):
-        if number != selected:
-            text.append(f"\n{say('alternative', language)}: {other.name.in_language(language)}"
-                        f" (--solution {number})", style="not bold")  # fmt: skip
     return text
 
 

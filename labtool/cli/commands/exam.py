@@ -25,7 +25,7 @@ from labtool.training.scenarios import (
     score_history,
 )
 from labtool.training.scenarios import exam as exams
-from labtool.training.scenarios.exam import Exam, Examiner
+from labtool.training.scenarios.exam import Exam, Examiner, timer
 from labtool.training.scenarios.model import read
 from labtool.training.scenarios.script_runner import ScriptRunner
 
@@ -203,6 +203,14 @@ def end(  # noqa: PLR0913 - one per option
         console.show(score.as_text(exam, language))
     exams.end(topology.name)
     return 0 if exam.passed else 1
+
+
+@command.command("timer", hidden=True)
+@click.argument("lab")
+@click.pass_obj
+def timer_(console: Console, lab: str) -> None:
+    """Grade the exam when its time is up. `exam start` runs this in the background."""
+    timer.run(lab, lambda: Examiner(*_labs.find(lab), console, accept_zero=True).grade_at_limit())
 
 
 @command.command()

@@ -8,7 +8,6 @@ the first to the second.
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import replace
 from pathlib import Path
 
 import click
@@ -28,6 +27,7 @@ from labtool.training.courses import lessons
 from labtool.training.courses.built_in import BuiltInCourse
 from labtool.training.scenarios import (
     attempts,
+    baseline,
     curriculum,
     exam,
     library,
@@ -35,6 +35,7 @@ from labtool.training.scenarios import (
     play,
     progress,
     readiness,
+    solution_text,
 )
 from labtool.training.scenarios.aliases import current_id
 from labtool.training.scenarios.attempts import Attempt
@@ -43,7 +44,7 @@ from labtool.training.scenarios.model import Scenario
 from labtool.training.scenarios.script_runner import ScriptRunner
 
 # Maps the keys of a Russian keyboard layout to the Latin keys in the same positions.
-_RUSSIAN_KEYS = str.maketrans("срычтйели", "chsxnqtkb")
+_RUSSIAN_KEYS = str.maketrans("срычтйелин", "chsxnqtkby")
 
 
 @click.command(
@@ -205,7 +206,9 @@ class _Practice:
         self._exam = certification or default
         self._weak = self._weak_competencies() if weakest else []
         if attempt and not attempt.began:  # setup was interrupted
-            self._restart(attempt)
+            if not self._may_reset():
+                raise click.Abort
+            self._start_over(attempt)
         elif attempt is None:
             self._start(requested or self._next_task())
         self._draw()
@@ -241,11 +244,20 @@ class _Practice:
         return True
 
     def leave_for_tour(self) -> bool:
-        """Reset the scenario if the screen offers the tour, and return whether it does."""
-        if offered := self._offers_tour:
-            attempt = attempts.require_ready(self._topology)
-            play.reset(self._topology, self._provider, attempt, self._console)
-        return offered
+        """Reset the scenario if the screen offers the tour, and return whether it was reset."""
+        if not (self._offers_tour and self._may_reset()):
+            return False
+        self._reset(attempts.require_ready(self._topology))
+        return True
+
+    def _agrees(self, question: str) -> bool:
+        self._console.show(Text(f"\n{question}", style="yellow"))
+        return _read_key() == "y"
+
+    def _may_reset(self) -> bool:
+        """Ask before a reset that would also discard the learner's unrelated work."""
+        discards_changes = baseline.reset_discards_changes(self._topology.name)
+        return not discards_changes or self._agrees(phrases.say("confirm reset", self._language))
 
     @property
     def _offers_tour(self) -> bool:
@@ -299,6 +311,10 @@ class _Practice:
             self._topology = lookup.select(self._topology.name)
 
     def _check(self, attempt: Attempt) -> None:
+        if play.was_restarted(self._topology, self._provider, attempt):
+            self._results = []
+            self._message = Text(f"\n{phrases.say('restarted', self._language)}", style="red")
+            return
         with self._console.step(phrases.say("checking", self._language)):
             self._results = play.check(self._topology, self._provider, attempt)
         self._message = Text()
@@ -310,19 +326,24 @@ class _Practice:
         self._message = _scenario_text.next_hint(self._topology.name, attempt, self._language)
 
     def _solution(self, attempt: Attempt) -> None:
+        can_still_pass = not attempt.solved and attempt.hints <= history.HINTS_BEFORE_CAUSE
+        question = phrases.say("confirm solution", self._language)
+        if attempt.scenario.challenge and can_still_pass and not self._agrees(question):
+            return
         attempt.with_solution_shown().save(self._topology.name)
-        self._message = _scenario_text.solution(
+        self._message = solution_text.describe(
             attempt.scenario, 1, self._language, attempt.namespace
         )
 
     def _restart(self, attempt: Attempt) -> None:
-        scenario = attempt.scenario
-        self._reset(attempt)
-        if not attempt.baseline:
-            self._start(scenario)
-            return
-        # The learner still knows what the hints revealed.
-        replace(self._start(code.parse(scenario.id)), hints=attempt.hints).save(self._topology.name)
+        if self._may_reset():
+            self._start_over(attempt)
+
+    def _start_over(self, attempt: Attempt) -> None:
+        self._results, self._message = [], Text()
+        challenge_play.start_over(self._topology, self._provider, attempt, self._console)
+        if attempt.baseline:  # a full load can change the published port
+            self._topology = lookup.select(self._topology.name)
 
     def _advance(self, attempt: Attempt) -> None:
         scenario = attempt.scenario
@@ -332,6 +353,8 @@ class _Practice:
             self._message = Text(f"\n{phrases.say('n goes on', self._language)}")
             if attempt.baseline:
                 self._message.append(f". {phrases.say('give up', self._language)}")
+            return
+        if not self._may_reset():
             return
         if attempt.baseline and not self._request.is_given:
             self._request = _challenge.Request(is_given=True, level=code.parse(scenario.id).level)

@@ -22,7 +22,7 @@ from rich.text import Text
 
 from labtool.cli.commands import _challenge, _course, _labs, _scenario_text
 from labtool.cli.commands._renamed_option import RenamedOption
-from labtool.console import Console, table
+from labtool.console import Console, counted, table
 from labtool.errors import SpecError, UsageError
 from labtool.model.kubeconfig import user_config
 from labtool.model.plan.topology import Topology
@@ -33,7 +33,16 @@ from labtool.training.challenges import play as challenge_play
 from labtool.training.courses import attempts as course_attempts
 from labtool.training.courses import play as course_play
 from labtool.training.courses.scripts import SETUP_SECONDS, VERIFY_SECONDS, Runner
-from labtool.training.scenarios import attempts, curriculum, exam, library, phrases, play
+from labtool.training.scenarios import (
+    attempts,
+    baseline,
+    curriculum,
+    exam,
+    library,
+    phrases,
+    play,
+    solution_text,
+)
 from labtool.training.scenarios.attempts import Attempt
 from labtool.training.scenarios.grading import CheckState
 from labtool.training.scenarios.model import FILE, read
@@ -44,6 +53,7 @@ from labtool.training.scenarios.script_runner import ScriptRunner
 _EXAMPLE = "pods-stay-pending"
 _LAB = click.argument("lab", required=False)
 _JSON = click.option("--json", "as_json", is_flag=True, help="Print JSON.")
+_YES = click.option("-y", "--yes", is_flag=True, help="Skip the confirmation prompt.")
 _TIMEOUT = click.option(
     "--timeout", type=click.IntRange(1, 86400), metavar="SECONDS",
     help=f"Limit each script of a course.  [default: {SETUP_SECONDS}; checks: {VERIFY_SECONDS}]",
@@ -331,6 +341,7 @@ def check(  # noqa: PLR0913 - one per option
         return _course.Player(console, Runner(topology, provider, timeout), as_json).check(step)
     attempt = _running_scenario(topology)
     _reject_course_options(step=step, timeout=timeout)
+    play.require_gradable(topology, provider, attempt)
     results = play.check(topology, provider, attempt)
     language = phrases.language(lang)
     if as_json:
@@ -380,9 +391,11 @@ def solve(console: Console, lab: str | None, lang: str | None, number: int, *, a
     attempt = _running_scenario(topology)
     scenario, language = attempt.scenario, phrases.language(lang)
     if not 1 <= number <= len(scenario.solutions):
-        raise UsageError(f"{scenario.id} has {len(scenario.solutions)} solutions, numbered from 1")
+        raise UsageError(
+            f"{scenario.id} has {counted(len(scenario.solutions), 'solution')}, numbered from 1"
+        )
     attempt.with_solution_shown().save(topology.name)
-    console.show(_scenario_text.solution(scenario, number, language, attempt.namespace))
+    console.show(solution_text.describe(scenario, number, language, attempt.namespace))
     if apply:
         from labtool.training.scenarios import selftest  # noqa: PLC0415 - slow to import
 
@@ -392,21 +405,49 @@ def solve(console: Console, lab: str | None, lang: str | None, number: int, *, a
 
 @command.command()
 @_LAB
+@_YES
 @click.pass_obj
-def reset(console: Console, lab: str | None) -> None:
+def reset(console: Console, lab: str | None, *, yes: bool) -> None:
     """Revert the running scenario and verify that the lab has recovered.
 
-    After a challenge or a course's scenario, this discards every change to the lab since its
-    start. After a lesson of the tour, it reverts only what the lessons change.
+    After a challenge or a course's scenario, this asks before it discards every change to the lab
+    since its start. After a lesson of the tour, it reverts only what the lessons change.
     """
     topology, provider = _labs.find(lab)
+    _confirm_reset(topology.name, console, yes=yes)
     started = time.monotonic()
     if course_play.can_reset(topology.name):
         restored = course_play.reset(topology, provider, console)
         user_config.refresh(published_kubeconfig(restored), restored.context)
     else:
-        play.reset(topology, provider, attempts.require_started(topology), console)
+        attempt = attempts.require_started(topology)
+        exam.forget_parked(topology.name, attempt)
+        play.reset(topology, provider, attempt, console)
     console.info(f"Scenario reset on lab {topology.name} ({time.monotonic() - started:.0f} s)")
+
+
+@command.command()
+@_LAB
+@language_option
+@_YES
+@click.pass_obj
+def retry(console: Console, lab: str | None, lang: str | None, *, yes: bool) -> None:
+    """Reset the running scenario or challenge, and start it again."""
+    topology, provider = _labs.find(lab)
+    if exam.is_running(topology.name) or course_attempts.current(topology.name):
+        raise UsageError(
+            f"lab {topology.name} is running an exam or a course, which this command cannot retry",
+            next_step=f"labtool scenario reset {topology.name}, and then open the task again",
+        )
+    attempt = attempts.require_started(topology)
+    _confirm_reset(topology.name, console, yes=yes)
+    scenario = challenge_play.start_over(topology, provider, attempt, console).scenario
+    console.show(_scenario_text.task(scenario, topology, phrases.language(lang)))
+
+
+def _confirm_reset(lab: str, console: Console, *, yes: bool) -> None:
+    if baseline.reset_discards_changes(lab):
+        console.confirm(f"Discard every change to lab {lab} since the task started?", yes=yes)
 
 
 @command.command()
@@ -448,7 +489,7 @@ def lint(console: Console, parents: tuple[Path, ...]) -> int:
             code = error.exit_code
     for line in problems:
         console.warn(line)
-    console.info(f"{len(directories)} scenarios, {len(problems)} problems")
+    console.info(f"{counted(len(directories), 'scenario')}, {counted(len(problems), 'problem')}")
     return code or int(bool(problems))
 
 
@@ -484,14 +525,14 @@ def sheet(  # noqa: PLR0913 - one per option
         _scenario_text.sheet(scenarios, phrases.language(lang), solutions=solutions),
         encoding="utf-8",
     )
-    console.info(f"Wrote {len(scenarios)} tasks to {output}")
+    console.info(f"Wrote {counted(len(scenarios), 'task')} to {output}")
 
 
 @command.command()
 @click.argument("args", nargs=-1, required=True, metavar="[LAB] SCENARIO...")
 @path_option
 @click.option("--first", is_flag=True, help="Test only the initial state and the first solution.")
-@click.option("-y", "--yes", is_flag=True, help="Skip the confirmation prompt.")
+@_YES
 @click.pass_obj
 def test(
     console: Console, args: tuple[str, ...], extra_dirs: tuple[Path, ...], *, first: bool, yes: bool
@@ -504,7 +545,7 @@ def test(
 
     topology, provider, names = _labs.split_lab(args, "labtool scenario test LAB SCENARIO")
     scenarios = [library.find(name, extra_dirs) for name in names]
-    console.confirm(f"Run {len(scenarios)} scenarios on lab {topology.name}?", yes=yes)
+    console.confirm(f"Run {counted(len(scenarios), 'scenario')} on lab {topology.name}?", yes=yes)
     failures = 0
     for scenario in scenarios:
         results = selftest.run_all(topology, provider, scenario, console)

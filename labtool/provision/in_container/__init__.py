@@ -10,5 +10,6 @@ session.py  runs one command: streams, signals and exit code
 tunnels.py  forwards the ports that the command listens on
 host_ssh.py runs the container's ssh commands on the host
 agent.py    the part that runs inside the container
+background.py starts a command that outlives the container
 vm.py       applies kernel settings in the VM
 """

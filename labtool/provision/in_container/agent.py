@@ -49,7 +49,7 @@ def not_shared(cause: str) -> PreflightError:
 
 
 def notify_host(request: str) -> None:
-    """Send the labtool process on the host a URL to open, or the path of a socket to connect to."""
+    """Send the labtool process on the host a URL to open, a command to start or a socket to use."""
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as sender:
         for _ in poll(_HOST_SECONDS, every=0.05):
             with suppress(FileNotFoundError):  # `watch` has not started yet

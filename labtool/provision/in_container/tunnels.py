@@ -7,6 +7,7 @@ The command reaches this host's ssh in the same way.
 
 from __future__ import annotations
 
+import shlex
 import socket
 import threading
 from collections.abc import Callable, Iterator
@@ -15,7 +16,7 @@ from contextlib import closing, suppress
 from labtool.console import Console
 from labtool.provision.host import browser
 from labtool.provision.host.container_exec import STDOUT, Exec
-from labtool.provision.in_container import agent, host_ssh, image
+from labtool.provision.in_container import agent, background, host_ssh, image
 
 
 def watch_command(container: str, console: Console, *, forward: bool) -> None:
@@ -34,6 +35,8 @@ def watch_command(container: str, console: Console, *, forward: bool) -> None:
                 _listen(container, int(line), console)
             elif line.startswith("http://"):
                 _start(browser.open_url, line)
+            elif line.startswith(background.REQUEST):
+                background.start(shlex.split(line)[1:])
             elif line.startswith("/"):
                 _connect_ssh(container, socket_path=line)
 

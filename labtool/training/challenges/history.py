@@ -14,6 +14,7 @@ from enum import Enum, auto
 from labtool.errors import UsageError
 from labtool.training.challenges import code
 from labtool.training.scenarios import fault_library, progress
+from labtool.training.scenarios.attempts import Attempt
 from labtool.training.scenarios.fault_library import Area, LibraryFault
 
 # The hints that name a layer or a component. Any further one reveals a cause.
@@ -69,6 +70,12 @@ def _encounters(lab: str) -> Iterator[_Encounter]:
                 yield _Encounter(fault, Outcome.SOLVED, run.seconds / len(faults))
             else:
                 yield _Encounter(fault, Outcome.FAILED, 0)
+
+
+def next_hint_fails(attempt: Attempt) -> bool:
+    """Return whether the next hint is the one that makes a challenge count as failed."""
+    is_open = attempt.scenario.challenge and not attempt.solved
+    return is_open and attempt.hints == HINTS_BEFORE_CAUSE
 
 
 def outcomes(lab: str) -> dict[int, Outcome]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from random import SystemRandom
 
 import yaml
@@ -10,10 +11,10 @@ from labtool import paths, verify
 from labtool.console import Console
 from labtool.errors import UsageError
 from labtool.model.plan.topology import Topology
-from labtool.model.state import operations
+from labtool.model.state import lab, operations
 from labtool.operations.saves import catalog
 from labtool.provision.providers import Provider, require_running
-from labtool.training.challenges import compose, draw, history
+from labtool.training.challenges import code, compose, draw, history
 from labtool.training.challenges.code import Challenge
 from labtool.training.scenarios import baseline, exam, play, progress
 from labtool.training.scenarios.attempts import Attempt
@@ -89,6 +90,20 @@ def start_task(
     if isinstance(task, Challenge):
         return start(topology, provider, task, console)
     return play.start(topology, provider, task, console)
+
+
+def start_over(
+    topology: Topology, provider: Provider, attempt: Attempt, console: Console
+) -> Attempt:
+    """Reset the running challenge or scenario, and start it again."""
+    scenario = attempt.scenario
+    play.reset(topology, provider, attempt, console)
+    if not attempt.baseline:
+        return play.start(topology, provider, scenario, console)
+    topology = lab.find(topology.name)  # a full load can change the published port
+    restarted = start(topology, provider, code.parse(scenario.id), console)
+    # The learner still knows what the hints revealed.
+    return replace(restarted, hints=attempt.hints).save(topology.name)
 
 
 def _require_healthy(topology: Topology, save: str, console: Console) -> None:

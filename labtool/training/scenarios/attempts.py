@@ -17,9 +17,12 @@ from labtool.training.scenarios import library
 from labtool.training.scenarios.model import Scenario
 
 
-def seconds_since(began: float) -> float:
-    """Return the seconds since the Unix time `began`, or 0 if it is unset or in the future."""
-    return max(time.time() - began, 0.0) if began else 0.0
+def seconds_since(began: float, paused: float = 0.0) -> float:
+    """Return the seconds from the Unix time `began` until now, or until the clock was `paused`.
+
+    The result is 0 if `began` is unset or later.
+    """
+    return max((paused or time.time()) - began, 0.0) if began else 0.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -36,7 +39,7 @@ class Attempt:
         hints: the number of hints revealed.
         solved: the seconds until all checks passed, or 0 if they have not yet.
         api_servers: in an exam, the nodes whose API server must be ready for a failure to count.
-        boots: in an exam, the boot ID of each node during the setup of a volatile scenario.
+        boots: the boot ID of each node after the setup of a volatile scenario.
         seed: the seed of the scripts' random choices.
         baseline: the save that reset loads, if it does not run the scenario's `undo` scripts.
         baseline_time: when that save was created. Another one may get its name.

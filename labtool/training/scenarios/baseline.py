@@ -16,6 +16,7 @@ from labtool.model.state import operations
 from labtool.model.state.operations import OperationKind
 from labtool.operations.saves import catalog
 from labtool.provision.providers import Provider
+from labtool.training.scenarios import attempts
 
 NAME = "before-scenario"
 
@@ -41,6 +42,15 @@ def _keep_users_save(lab: str, console: Console) -> None:
     free = next(name for n in itertools.count(1) if (name := f"{NAME}-{n}") not in taken)
     catalog.save_dir(lab, NAME).rename(catalog.save_dir(lab, free))
     console.warn(f"your save {NAME} is now named {free}, because scenarios use that name")
+
+
+def reset_discards_changes(lab: str) -> bool:
+    """Return whether a reset of the lab's task also discards what the user did besides the task."""
+    operation = operations.find(lab, OperationKind.SCENARIO)
+    if operation and operation.data.get("baseline"):
+        return True
+    attempt = attempts.current(lab)
+    return attempt is not None and attempt.scenario.rolls_back
 
 
 def time_of(lab: str, name: str) -> str:

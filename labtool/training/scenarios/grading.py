@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import re
 import threading
+import time
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
@@ -20,6 +21,8 @@ from labtool.training.scenarios.model import TaskCheck
 from labtool.training.scenarios.script_runner import TIMED_OUT, ScriptRunner
 
 CHECK_SECONDS = 30
+# How long a changed Service, Ingress or NetworkPolicy may take to reach the nodes' rules.
+_SETTLE_SECONDS = 6
 # In a check's `verify` list, this selects every check.
 ALL_CHECKS = "all"
 # Describes the implicit check that the objects listed in a scenario's `keeps` still exist.
@@ -85,10 +88,31 @@ def unready_api_servers(runner: ScriptRunner, nodes: Sequence[str]) -> list[str]
         return list(nodes)
 
 
+def seconds_until_settled(runner: ScriptRunner, since: float) -> float:
+    """Return how long to wait before a check that failed can be trusted, or 0.
+
+    kube-proxy and other controllers act on a change some seconds after the API server has stored
+    it. `since` is the monotonic time at which the check started.
+    """
+    try:
+        result = runner.run(runner.topology.masters[0], "_network_change_age", CHECK_SECONDS)
+        age = int(result.output)
+    except (LabtoolError, ValueError):  # the API is unavailable, or has no such object
+        return 0.0
+    settle_seconds = _SETTLE_SECONDS * runner.topology.patience
+    age_at_check = age - (time.monotonic() - since)
+    return max(settle_seconds - age, 1.0) if age_at_check < settle_seconds else 0.0
+
+
 def boot_id(runner: ScriptRunner, node: Node) -> str:
     """Return a text that changes when a node restarts. Containers share the kernel's boot ID."""
     script = "cat /proc/sys/kernel/random/boot_id; cut -d' ' -f22 /proc/1/stat"
     return runner.run_checked(node, script)
+
+
+def boot_ids(runner: ScriptRunner) -> dict[str, str]:
+    """Return the boot ID of each node, by name."""
+    return {node.name: boot_id(runner, node) for node in runner.topology.nodes}
 
 
 def has_restarted(runner: ScriptRunner, boots: Mapping[str, str]) -> bool | None:
@@ -127,4 +151,7 @@ def _run_verify(runner: ScriptRunner, check: TaskCheck) -> CheckResult:
         report = verify.run(runner.topology, selection, Console(quiet=True))
     if failed := [result.failure.what for result in report.results if result.failure]:
         return CheckResult(check, CheckState.FAILED, failed[0])
+    # A feature that was turned off does not work, if the task asks for it by name.
+    if selection and report.skipped:
+        return CheckResult(check, CheckState.FAILED, report.skipped[0].skipped)
     return CheckResult(check, CheckState.PASSED)

@@ -76,7 +76,7 @@ def copy_to_lab(lab: str, directory: Path) -> None:
     """Copy a scenario into the lab's state, so that reset works even if the original is deleted."""
     copy = _copy_path(paths.lab_dir(lab), directory)
     copy.mkdir(parents=True, exist_ok=True)
-    shutil.copyfile(directory / FILE, copy / FILE)
+    (copy / FILE).write_bytes((directory / FILE).read_bytes())  # it may be the copy itself
 
 
 def _frozen_dir() -> Path:

@@ -157,6 +157,7 @@ class Scenario(Strict):
     isolated: bool = Field(default=False, description="can stay set up during other exam tasks")
     challenge: bool = Field(default=False, description="generated from a challenge code")
     survives_restart: bool | None = Field(None, description="a restart keeps the initial state")
+    rolls_back: bool = Field(default=False, description="its reset reverts unrelated objects too")
     minutes: int = Field(ge=1, le=60)
     begin: str = Field(description="node on which the learner starts")
     requires: tuple[ScriptStep, ...] = Field(

@@ -100,6 +100,8 @@ def start(  # noqa: PLR0913 - two are options
             if scenario.symptom:
                 with console.step("Wait for the symptom") as step:
                     _inject(runner, scenario, scenario.symptom, step)
+            if scenario.volatile:
+                attempt = replace(attempt, boots=grading.boot_ids(runner))
         except BaseException:
             console.info("   Setup failed; reverting changes")
             if save:  # a load takes the lock itself
@@ -264,11 +266,30 @@ def _wait_for_symptom(
 # -- check -------------------------------------------------------------------------------------
 
 
+def was_restarted(topology: Topology, provider: Provider, attempt: Attempt) -> bool:
+    """Return whether a restart of the lab may have removed the faults of an unsolved scenario."""
+    runner = runner_for(topology, provider, attempt)
+    return not attempt.solved and bool(grading.has_restarted(runner, attempt.boots))
+
+
+def require_gradable(topology: Topology, provider: Provider, attempt: Attempt) -> None:
+    """Raise UsageError if the checks would award points for what a restart of the lab did."""
+    if was_restarted(topology, provider, attempt):
+        raise UsageError(
+            f"cannot check {attempt.scenario.id} on lab {topology.name}",
+            cause="the lab was restarted, which may have changed the task",
+            next_step=f"labtool scenario retry {topology.name}, which starts it over",
+        )
+
+
 def check(topology: Topology, provider: Provider, attempt: Attempt) -> list[CheckResult]:
-    """Run the scenario's checks without changing the lab, and record a first success."""
+    """Run the scenario's checks without changing the lab, and record a first success.
+
+    Call `require_gradable` before you show the results to a learner.
+    """
     runner, scenario = runner_for(topology, provider, attempt), attempt.scenario
     unready = grading.unready_api_servers(runner, attempt.api_servers)
-    results = _run_stages(runner, scenario.checks)
+    results = _run_settled(runner, scenario.checks)
     is_revealed = len(results) == len(scenario.checks) or not scenario.challenge
     if attempt.uids and is_revealed:
         results.append(_check_protected_objects(runner, attempt.uids))
@@ -284,7 +305,7 @@ def check(topology: Topology, provider: Provider, attempt: Attempt) -> list[Chec
         ]
     if failed := next((r for r in results if r.state is not CheckState.PASSED), None):
         failed_check.record(topology.name, failed.claim_in, failed.detail)
-    elif attempt.began and not attempt.solved:
+    elif attempt.began and not (attempt.solved or was_restarted(topology, provider, attempt)):
         seconds = attempts.seconds_since(attempt.began)
         if attempts.current(topology.name) == attempt:  # not an exam task in the background
             replace(attempt, solved=seconds).save(topology.name)
@@ -292,6 +313,18 @@ def check(topology: Topology, provider: Provider, attempt: Attempt) -> list[Chec
         if scenario.challenge:
             run = progress.ChallengeRun(scenario.id, round(seconds), attempt.hints)
             progress.record_challenge(run, topology.name)
+    return results
+
+
+def _run_settled(runner: ScriptRunner, checks: Sequence[TaskCheck]) -> list[CheckResult]:
+    """Run the checks, and repeat them once if a failure came too soon after a change."""
+    started = time.monotonic()
+    results = _run_stages(runner, checks)
+    # `labtool verify` has its own retries.
+    has_failure = any(r.state is CheckState.FAILED and r.check and r.check.look for r in results)
+    if has_failure and (seconds := grading.seconds_until_settled(runner, started)):
+        time.sleep(seconds)
+        return _run_stages(runner, checks)
     return results
 
 

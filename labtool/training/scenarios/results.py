@@ -31,6 +31,16 @@ class Task:
 
 
 @dataclass(frozen=True, slots=True)
+class UnopenedTask:
+    """A task that the learner never opened. Reports from earlier releases list none."""
+
+    scenario: str
+    domain: str
+    points: int
+    reached: int = 0
+
+
+@dataclass(frozen=True, slots=True)
 class ScoreReport:
     """One score report, as written by `labtool exam end`.
 
@@ -49,14 +59,20 @@ class ScoreReport:
     missing: dict[str, int] = field(default_factory=dict)
     seed: int | None = None
     supervised: bool = True  # an earlier release's report may be that of a class
+    unopened: tuple[UnopenedTask, ...] = ()
 
     def __post_init__(self) -> None:
         if self.exam not in curriculum.EXAMS:
             raise ValueError(f"unknown exam {self.exam}")
 
+    @property
+    def all_tasks(self) -> list[Task | UnopenedTask]:
+        """Every task of the exam."""
+        return [*self.tasks, *self.unopened]
+
     def share(self, domain: str) -> str:
         """Return a domain's score, such as `3 / 8`, or "" if the exam had no such task."""
-        tasks = [task for task in self.tasks if task.domain == domain]
+        tasks = [task for task in self.all_tasks if task.domain == domain]
         reached, points = sum(task.reached for task in tasks), sum(task.points for task in tasks)
         return f"{reached} / {points}" if tasks else ""
 
@@ -101,7 +117,7 @@ def _parse_reports(path: Path) -> list[ScoreReport]:
 def solve_counts(reports: Sequence[ScoreReport]) -> list[tuple[str, int, int]]:
     """Return each task's ID, full solves and attempts, hardest task first."""
     outcomes: dict[str, list[bool]] = {}
-    for task in (task for report in reports for task in report.tasks):
+    for task in (task for report in reports for task in report.all_tasks):
         outcomes.setdefault(current_id(task.scenario), []).append(task.reached == task.points)
     rows = [(name, sum(solved), len(solved)) for name, solved in outcomes.items()]
     return sorted(rows, key=lambda row: (row[1] / row[2], row[0]))

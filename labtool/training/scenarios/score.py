@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 import json
+import re
+from collections import Counter
 from pathlib import Path
 from typing import Any
 
 from rich.text import Text
 
 from labtool.training.scenarios import pages
-from labtool.training.scenarios.exam import Exam, TaskGrade
+from labtool.training.scenarios.exam import Exam
+from labtool.training.scenarios.phrases import LANGUAGES
 
 
 def as_dict(exam: Exam, lab: str) -> dict[str, Any]:
@@ -41,11 +44,15 @@ def as_dict(exam: Exam, lab: str) -> dict[str, Any]:
             }
             for result in exam.results
         ],
+        "unopened": [
+            {"scenario": task.id, "domain": task.topic(exam.certification), "points": task.points}
+            for task in exam.unopened
+        ],
     }
 
 
 def _missed(exam: Exam) -> str:
-    count = len(exam.tasks) - len(exam.results)
+    count = len(exam.unopened)
     return f"Tasks not attempted, which earn no points: {count}" if count else ""
 
 
@@ -75,16 +82,22 @@ def as_text(exam: Exam, language: str) -> Text:
 
 
 def documents(exam: Exam, lab: str, language: str) -> tuple[str, str]:
-    """Return the score report as JSON and as HTML."""
-    domains: dict[str, list[TaskGrade]] = {}
+    """Return the score report as JSON and as HTML. The `lang` of the page selects its texts."""
+    reached: Counter[str] = Counter()
+    points: Counter[str] = Counter()
     for result in exam.results:
-        domains.setdefault(result.scenario.topic(exam.certification), []).append(result)
+        reached[result.scenario.topic(exam.certification)] += result.counted
+        points[result.scenario.topic(exam.certification)] += result.points
+    for task in exam.unopened:
+        points[task.topic(exam.certification)] += task.points
     page = pages.render(
         "score.html.j2",
         exam=exam,
         lab=lab,
         language=language,
-        domains=domains,
+        languages=LANGUAGES,
+        reached=reached,
+        points=points,
         missed=_missed(exam),
     )
     return json.dumps(as_dict(exam, lab)) + "\n", page
@@ -97,3 +110,8 @@ def write(exam: Exam, lab: str, language: str, directory: Path) -> tuple[Path, P
     for file, text in zip(files, documents(exam, lab, language), strict=True):
         file.write_text(text, encoding="utf-8")
     return files
+
+
+def in_language(page: str, language: str) -> str:
+    """Return a stored HTML report with the texts of a language selected."""
+    return re.sub(r'<html lang="\w+">', f'<html lang="{language}">', page, count=1)

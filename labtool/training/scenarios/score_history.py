@@ -12,9 +12,10 @@ from typing import Any
 from labtool import paths
 from labtool.console import Console
 from labtool.errors import LabtoolError
+from labtool.provision.providers import Provider
 from labtool.training.scenarios import exam as exams
 from labtool.training.scenarios import phrases, results, score
-from labtool.training.scenarios.exam import Exam
+from labtool.training.scenarios.exam import Exam, clock
 
 TIME_FORMAT = "%Y%m%dT%H%M%SZ"
 
@@ -67,12 +68,13 @@ def write(file: Path, data: bytes, page: bytes) -> None:
     paths.write_private(file, data, durable=True)
 
 
-def store_unfinished(lab: str, console: Console) -> None:
-    """Store the grades of a running exam, before the lab's state is deleted or replaced."""
+def store_unfinished(lab: str, console: Console, provider: Provider | None = None) -> None:
+    """Grade a running exam and store its score, before the lab is deleted or replaced."""
+    exams.grade_before_interruption(lab, console, provider)
     try:
         if (exam := exams.current(lab)) and (exam.results or (exam.supervised and exam.started)):
-            page = store(exam, lab, phrases.language(None))
-            console.warn(f"the exam on lab {lab} ends, and ungraded work earns no points: {page}")
+            page = store(clock.limit_spent(clock.stop(exam)), lab, phrases.language(None))
+            console.info(f"The exam on lab {lab} ends with a score of {exam.per_cent}%: {page}")
     except LabtoolError as error:
         # A damaged exam or a full disk must not prevent the deletion of a lab.
         console.warn(f"discarding the running exam on lab {lab} without a score: {error.what}")

@@ -12,8 +12,12 @@ from collections.abc import Iterable, Mapping
 from functools import cache
 from pathlib import Path
 
+from rich.text import Text
+
 from labtool import paths
 from labtool.training.scenarios.fault_library import substitute
+from labtool.training.scenarios.model import Scenario
+from labtool.training.scenarios.phrases import say
 
 # Each shorthand from scenarios/helpers.sh and its expansion, applied in this order.
 _SHORTHANDS = (
@@ -50,6 +54,31 @@ def expand(script: str, namespace: str) -> str:
     for pattern, expansion in _SHORTHANDS:
         script = re.sub(pattern, expansion, script)
     return re.sub(r'"\$NS"|\$NS\b', namespace, script)
+
+
+def describe(scenario: Scenario, selected: int, language: str, namespace: str) -> Text:
+    """Format a solution's steps, the explanation, common mistakes and alternatives."""
+    if scenario.challenge:  # its explanation has the steps
+        return Text(scenario.explanation.in_language(language))
+    chosen = scenario.solutions[selected - 1]
+    text = Text(f"{say('solution', language)}: {chosen.name.in_language(language)}\n", style="bold")
+    steps = [(step.where, expand(step.do, namespace)) for step in chosen.steps]
+    for where, lines in steps:
+        text.append(f"\n{where}:\n", style="bold")
+        for line in lines.splitlines():
+            text.append(f"    {line}\n", style="cyan not bold")
+    if helpers := helpers_used(lines for _, lines in steps):
+        location = f"{say('defined in', language)} {helpers_file()}"
+        text.append(f"\n{', '.join(helpers)}: {location}\n", style="dim not bold")
+    text.append(f"\n{scenario.explanation.in_language(language).strip()}\n", style="not bold")
+    for mistake in scenario.mistakes:
+        name = mistake.name.in_language(language)
+        text.append(f"\n{say('common mistake', language)}: {name}", style="not bold")
+    for number, other in enumerate(scenario.solutions, start=1):
+        if number != selected:
+            text.append(f"\n{say('alternative', language)}: {other.name.in_language(language)}"
+                        f" (--solution {number})", style="not bold")  # fmt: skip
+    return text
 
 
 def for_typing(script: str, variables: Mapping[str, str]) -> str:

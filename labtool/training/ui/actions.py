@@ -98,7 +98,8 @@ def _practice_arguments(session: UiSession, parameters: Parameters) -> list[str]
         "check": lambda: ["scenario", "check", lab, language, "--json"],
         "hint": lambda: ["scenario", "hint", lab],
         "solve": lambda: ["scenario", "solve", lab, language],
-        "reset": lambda: ["scenario", "reset", lab],
+        "reset": lambda: ["scenario", "reset", lab, "--yes"],  # the page has asked
+        "retry": lambda: ["scenario", "retry", lab, "--yes"],
         "exam-start": lambda: [
             "exam",
             "start",

@@ -76,7 +76,7 @@ class Playthrough:
 
     def reset(self) -> CommandResult:
         """Reset the lab, which must then be healthy and have no trace of the challenge."""
-        result = self.scenario("reset")
+        result = self.scenario("reset", "--yes")
         self._logged(self._lab.run("status", "--strict"))
         assert NAMESPACE not in self._lab.kubectl("get", "namespaces", "-o", "name").out
         return result

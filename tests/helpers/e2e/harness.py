@@ -438,7 +438,7 @@ class Lab:
         """Repair the lab with `create`. If that fails, recreate it for later tests, and fail."""
         scenario = self.state / "scenario.json"  # it would block later scenarios
         if scenario.exists():
-            self.cli.run("scenario", "reset", self.name, code=None)
+            self.cli.run("scenario", "reset", self.name, "--yes", code=None)
         repair = self.create(code=None)
         if repair.code != 0 or scenario.exists():
             self.run("delete", "--yes")

@@ -8,19 +8,23 @@ model.py      a running exam and its grades
 storage.py    stores and locks a lab's exam
 selection.py  draws the tasks
 clock.py      stops and adjusts the clock
+timer.py      waits for the time limit of a practice exam
 grader.py     runs the checks, and keeps each task's best result
 examiner.py   opens, leaves and finishes tasks
+interruption.py grades the work before the lab is stopped, replaced or deleted
 task_list.py  the learner's list of tasks
 """
 
 from __future__ import annotations
 
 from labtool.training.scenarios.exam.examiner import Examiner
+from labtool.training.scenarios.exam.interruption import grade_before_interruption
 from labtool.training.scenarios.exam.model import Exam, Parked, TaskGrade, task_id
 from labtool.training.scenarios.exam.selection import FULL_LENGTH, compose, draw
 from labtool.training.scenarios.exam.storage import (
     current,
     end,
+    forget_parked,
     is_running,
     lock,
     of_class,
@@ -41,6 +45,8 @@ __all__ = [
     "draw",
     "end",
     "flag",
+    "forget_parked",
+    "grade_before_interruption",
     "is_running",
     "lock",
     "of_class",

@@ -11,7 +11,7 @@ An `Exam` is immutable, so each step returns a changed copy. `began` is 0 while 
 from __future__ import annotations
 
 import time
-from contextlib import suppress
+from contextlib import AbstractContextManager, suppress
 from dataclasses import dataclass, replace
 
 from labtool.console import Console
@@ -22,9 +22,9 @@ from labtool.model.state.operations import OperationKind
 from labtool.provision.providers import Provider
 from labtool.training.scenarios import attempts, grading, play
 from labtool.training.scenarios.attempts import Attempt
-from labtool.training.scenarios.exam import clock
+from labtool.training.scenarios.exam import clock, timer
 from labtool.training.scenarios.exam.grader import RESTARTED, Grader
-from labtool.training.scenarios.exam.model import Exam, Parked, task_id
+from labtool.training.scenarios.exam.model import Exam, Parked
 from labtool.training.scenarios.exam.storage import (
     current,
     end,
@@ -35,6 +35,8 @@ from labtool.training.scenarios.exam.storage import (
     save,
 )
 from labtool.training.scenarios.script_runner import ScriptRunner
+
+_GRADING_SECONDS = 600
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,6 +63,13 @@ class Examiner:
     def _grader(self) -> Grader:
         return Grader(self.topology, self.provider, self.console, self.accept_zero)
 
+    def _lock(self) -> AbstractContextManager[object]:
+        """Lock the exam. If the timer may be grading it, wait for that."""
+        exam = current(self.lab)
+        if exam and exam.is_over and not exam.supervised:
+            return lock(self.lab, _GRADING_SECONDS)
+        return lock(self.lab)
+
     def start(self, exam: Exam) -> Exam:
         """Open the first task. The exam is stored first, so that an interruption can be undone.
 
@@ -77,7 +86,8 @@ class Examiner:
                 self._leave_task(earlier)
             before = attempts.current(self.lab)
             try:
-                return self.begin_task(save(self.lab, exam))
+                timer.ensure(self.lab, save(self.lab, exam))
+                return self.begin_task(exam)
             except BaseException:
                 # Without a task to reset, the exam would adopt the learner's next scenario.
                 if attempts.current(self.lab) == before:
@@ -86,8 +96,9 @@ class Examiner:
 
     def open_task(self, number: int) -> Exam:
         """Leave the current task and open another one."""
-        with lock(self.lab):
+        with self._lock():
             exam = freeze_tasks(self.lab, require_task(self.lab, number))
+            timer.ensure(self.lab, exam)
             if number == exam.number and (attempt := _open_attempt(self.lab, exam)):
                 return self._continue(exam, attempt)
             if exam.is_over:
@@ -99,8 +110,10 @@ class Examiner:
 
         If there is no such task or time is up, `began` of the returned exam is 0.
         """
-        with lock(self.lab):
-            exam = self.submit(freeze_tasks(self.lab, require(self.lab)))
+        with self._lock():
+            exam = freeze_tasks(self.lab, require(self.lab))
+            timer.ensure(self.lab, exam)
+            exam = self.submit(exam)
             if exam.is_over:
                 return exam
             if len(exam.results) == len(exam.tasks):
@@ -113,7 +126,7 @@ class Examiner:
 
     def finish(self) -> Exam:
         """Grade and reset all tasks. Call `end` once the score has been delivered."""
-        with lock(self.lab):
+        with self._lock():
             exam = freeze_tasks(self.lab, require(self.lab))
             ended = exam.ended or time.time()
             try:
@@ -129,6 +142,13 @@ class Examiner:
             if exam.supervised:
                 exam = clock.limit_spent(exam)
             return self._reset_all(save(self.lab, replace(exam, ended=ended, final=True)))
+
+    def grade_at_limit(self) -> None:
+        """Make the grades final, but keep the tasks set up. The caller must hold the lock."""
+        exam = freeze_tasks(self.lab, require(self.lab))
+        limit = time.time() + exam.left
+        exam = self._grade_current(save(self.lab, replace(exam, ended=limit)))
+        save(self.lab, replace(self._grader.grade_parked(exam), final=True))
 
     def _reset_all(self, exam: Exam) -> Exam:
         """Reset the open task and the parked ones. A failure must not withhold the score."""
@@ -156,7 +176,6 @@ class Examiner:
     def _set_up(self, exam: Exam) -> Exam:
         task = exam.task
         attempt = play.start(self.topology, self.provider, task, self.console, exam.task_seed)
-        attempt = self._with_boots(attempt)
         masters = [node.name for node in self.topology.masters]
         unready = []
         if task.blank or (task.faults and not task.isolated):  # it may begin without an API server
@@ -168,10 +187,10 @@ class Examiner:
         return save(self.lab, replace(exam, given=initially_passing, began=began))
 
     def _with_boots(self, attempt: Attempt) -> Attempt:
-        """Add the nodes' boot IDs if a restart could undo the task's faults, to detect one."""
-        nodes = self.topology.nodes if attempt.scenario.volatile else ()
-        boots = attempt.boots or {node.name: grading.boot_id(self._runner, node) for node in nodes}
-        return replace(attempt, boots=boots)
+        """Add the boot IDs to a volatile task of labtool 0.4, which recorded none."""
+        if attempt.boots or not attempt.scenario.volatile:
+            return attempt
+        return replace(attempt, boots=grading.boot_ids(self._runner))
 
     def _continue(self, exam: Exam, attempt: Attempt) -> Exam:
         """Keep the current task open, or set it up again if a restart may have changed it."""
@@ -187,7 +206,6 @@ class Examiner:
             exam = freeze_tasks(self.lab, exam)
             if attempt := _open_attempt(self.lab, exam):
                 with self.console.step(f"Grade task {exam.number}"):
-                    # labtool 0.4 recorded no boot IDs.
                     task = Parked(self._with_boots(attempt).save(self.lab), exam.given)
                     exam = save(self.lab, self._grader.grade(exam, exam.number, task))
             save(self.lab, self._grader.grade_parked(exam))
@@ -226,8 +244,7 @@ class Examiner:
     def _leave_task(self, exam: Exam) -> None:
         """Reset the lab's running scenario, unless it is parked."""
         if attempt := attempts.current(self.lab):
-            parked = {(task_id(t.game.folder), t.game.namespace) for t in exam.parked.values()}
-            if (task_id(attempt.folder), attempt.namespace) in parked:
+            if any(task.runs_as(attempt) for task in exam.parked.values()):
                 operations.finish(self.lab, OperationKind.SCENARIO)
             # After an interrupted start, the learner may have started an unrelated scenario.
             elif exam.started or exam.is_current(attempt):

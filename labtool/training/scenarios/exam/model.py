@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
-import time
 from dataclasses import dataclass, field
 from pathlib import Path
 
 from labtool.training.scenarios import curriculum, library
 from labtool.training.scenarios.aliases import current_id
-from labtool.training.scenarios.attempts import Attempt
+from labtool.training.scenarios.attempts import Attempt, seconds_since
 from labtool.training.scenarios.model import Scenario
+
+# A command that starts to grade right after the time limit may come before the timer does.
+_ALLOWANCE_SECONDS = 10
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,6 +56,11 @@ class Parked:
     game: Attempt
     given: tuple[int, ...]
 
+    def runs_as(self, attempt: Attempt) -> bool:
+        """Return whether a lab's running scenario is this task."""
+        is_same_task = task_id(self.game.folder) == task_id(attempt.folder)
+        return is_same_task and self.game.namespace == attempt.namespace
+
 
 @dataclass(frozen=True, slots=True)
 class Exam:
@@ -72,7 +79,8 @@ class Exam:
         missing: by domain, how many more tasks its weight called for than were available.
         supervised: whether a class's server ends it when the time is up, so no task is late.
         idle: the Unix time since which the clock has run without an open task, or 0.
-        ended: the Unix time at which it was handed in, which stops the clock, or 0.
+        ended: the Unix time at which it was handed in or ran out, which stops the clock, or 0.
+        paused: the Unix time at which `class stop` paused the clock, or 0.
         ungraded: why the latest grading failed, if it did.
         final: whether grading is complete, so that only the cleanup remains.
     """
@@ -94,6 +102,7 @@ class Exam:
     ended: float = 0.0
     ungraded: str = ""
     final: bool = False
+    paused: float = 0.0
 
     def result(self, number: int) -> TaskGrade | None:
         """Return the best result of a task so far."""
@@ -122,8 +131,14 @@ class Exam:
     @property
     def points(self) -> int:
         """The maximum score."""
+        graded = sum(result.points for result in self.results)
+        return graded + sum(task.points for task in self.unopened)
+
+    @property
+    def unopened(self) -> list[Scenario]:
+        """The tasks that have no grade, and so earn no points."""
         tasks = enumerate(self.tasks, start=1)
-        return sum((self.result(n) or library.read_started(task)).points for n, task in tasks)
+        return [library.read_started(task) for n, task in tasks if self.result(n) is None]
 
     @property
     def per_cent(self) -> int:
@@ -150,8 +165,7 @@ class Exam:
     @property
     def seconds(self) -> float:
         """The seconds since the current task was opened or left."""
-        since = self.began or self.idle
-        return since and max((self.ended or time.time()) - since, 0.0)
+        return seconds_since(self.began or self.idle, self.ended or self.paused)
 
     @property
     def left(self) -> float:
@@ -171,7 +185,7 @@ class Exam:
     @property
     def late(self) -> bool:
         """Whether work that is graded now earns no points."""
-        return self.left < 0 and not self.supervised
+        return self.left < -_ALLOWANCE_SECONDS and not self.supervised
 
 
 def task_id(directory: str) -> str:

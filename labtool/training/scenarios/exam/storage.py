@@ -106,6 +106,19 @@ def reject_help(topology: Topology) -> None:
         )
 
 
+def forget_parked(lab: str, attempt: attempts.Attempt) -> None:
+    """Keep the reset of a running task from counting as its repair.
+
+    After an interrupted command, the running task can also be among the parked ones.
+    """
+    if not ((exam := current(lab)) and exam.parked):
+        return
+    with lock(lab):
+        exam = require(lab)
+        others = {n: t for n, t in exam.parked.items() if not t.runs_as(attempt)}
+        save(lab, replace(exam, parked=others))
+
+
 def freeze_tasks(lab: str, exam: Exam) -> Exam:
     """Copy the tasks of an exam that labtool 0.4 started, which refers to editable files."""
     tasks = tuple(

@@ -42,6 +42,7 @@ def overview(exam: Exam, language: str) -> dict[str, Any]:
         "tasks": tasks,
         "missing": exam.missing,
         "ended": bool(exam.ended),
+        "graded": exam.final,
         "supervised": exam.supervised,
         "ungraded": exam.ungraded,
     }

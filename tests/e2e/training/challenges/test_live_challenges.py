@@ -88,13 +88,16 @@ def test_learn_draws_from_an_area_and_continues_with_another_challenge(lab):
     first = terminal.press("", keys)
     assert "The shop is down" in first
     assert "Where to look: the objects in the API" in terminal.press("h", keys)
-    assert "To repair it, on m1" in terminal.press("s", keys)
-    second = terminal.press("n", keys)
+    assert "The next hint names a cause" in terminal.press("h", keys)
+    assert "counts as failed" in terminal.press("s", "(y/n)")
+    assert "To repair it, on m1" in terminal.press("y", keys)
+    assert "Discard every change" in terminal.press("n", "(y/n)")
+    second = terminal.press("y", keys)
     assert terminal.leave() == 0
     assert len(set(re.findall(r"ch1-[\w-]+", first + second))) == 2
     rows = lab.cli.run("scenario", "list", "--challenges", "--json").data
     assert next(row["seen"] for row in rows if row["area"] == "workloads") >= 1
-    lab.cli.run("scenario", "reset", lab.name)
+    lab.cli.run("scenario", "reset", lab.name, "--yes")
 
 
 @pytest.mark.release("variant")

@@ -110,7 +110,7 @@ def test_scenario_saved_on_windows_runs_offline_to_its_end_and_resets(lab, tmp_p
     assert [entry["solved"] for entry in listed] == [True, False]
 
     containers = lab.machines()
-    reset = scenario(lab, "reset")
+    reset = scenario(lab, "reset", "--yes")
     assert lab.machines() == containers, reset
     assert "shop" not in lab.kubectl("get", "namespaces").out
     lab.on("node01", "test", "!", "-e", "/root/note")
@@ -119,7 +119,7 @@ def test_scenario_saved_on_windows_runs_offline_to_its_end_and_resets(lab, tmp_p
 
 def test_hanging_scripts_time_out_and_the_baseline_is_reused(lab):
     scenario(lab, "start", str(EXAMPLE / "hang"), "--yes", "--timeout=1")  # saves the baseline
-    scenario(lab, "reset")
+    scenario(lab, "reset", "--yes")
     before = lab.cli.run("saves", "list", lab.name, "--json").data
     started = scenario(lab, "start", str(EXAMPLE / "hang"), "--yes", "--timeout=2", "--json")
     assert [script["state"] for script in started.data["scripts"]] == ["running", "timed out"]
@@ -127,12 +127,12 @@ def test_hanging_scripts_time_out_and_the_baseline_is_reused(lab):
     assert lab.cli.run("saves", "list", lab.name, "--json").data == before
     assert "wait.sh timed out after 2 s" in scenario(lab, "check", "--timeout=2", code=1).out
     assert "scenario reset" in scenario(lab, "start", str(EXAMPLE / "shop"), "--yes", code=2).err
-    scenario(lab, "reset")
+    scenario(lab, "reset", "--yes")
 
 
 def test_reset_keeps_work_done_between_scenarios(lab):
     lab.kubectl("create", "configmap", "mine")
     scenario(lab, "start", str(EXAMPLE / "hang"), "--yes", "--timeout=1")
     lab.kubectl("delete", "configmap", "mine")
-    scenario(lab, "reset")
+    scenario(lab, "reset", "--yes")
     lab.kubectl("get", "configmap", "mine")

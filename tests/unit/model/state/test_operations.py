@@ -156,6 +156,7 @@ BLOCKED_BY = {
     "etcd replace m2 --yes": {*OperationKind} - NON_BLOCKING - {MEMBER},
     "etcd drill": {*OperationKind} - NON_BLOCKING,
     "scenario reset": {*OperationKind} - NON_BLOCKING,
+    "scenario retry": {*OperationKind} - NON_BLOCKING,
     "packages add 1.37": {*OperationKind} - NON_BLOCKING,
     "addon add metrics": {*OperationKind} - NON_BLOCKING,
     "addon remove metrics": {*OperationKind} - NON_BLOCKING,
@@ -187,6 +188,8 @@ LAB_INDEPENDENT = (
     *("artifacts ", "bundle ", "doctor ", "etcd judge ", "saves ", "version "),
     *("scenario list ", "scenario new ", "scenario lint ", "scenario sheet ", "exam table "),
     "exam scores ",
+    # This only waits, and then reads the lab as `scenario check` does.
+    "exam timer ",
     # This acts through `scenario start` and `reset`, and only on a terminal.
     "learn ",
     # A class replaces or deletes a whole lab, whatever is unfinished on it.
@@ -196,7 +199,7 @@ LAB_INDEPENDENT = (
 OBSERVERS = ("diagram ", "diff ", "explain ", "trace ", "ui ", "scenario next ", "scenario show ")
 # These commands need a running scenario or exam.
 NEED_SCENARIO = (
-    *("scenario check", "scenario hint", "scenario solve", "scenario reset"),
+    *("scenario check", "scenario hint", "scenario solve", "scenario reset", "scenario retry"),
     *("exam next", "exam open", "exam flag", "exam end", "exam status"),
 )
 

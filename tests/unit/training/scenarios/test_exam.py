@@ -379,7 +379,7 @@ def test_exam_counts_the_best_result_of_each_task_even_if_it_is_not_open(sitting
 
 def test_work_after_the_exam_time_limit_does_not_change_the_score(sitting):
     answer(sitting, SERVICE, CheckState.PASSED)
-    exams.save("3-master", replace(run("open 2", "open 1"), spent=601))
+    exams.save("3-master", replace(run("open 2", "open 1"), spent=660))
     answer(sitting, library.find("container-exit-code-137"), CheckState.PASSED)
     assert cli.run(["exam", "open", "2"]) == 2
     assert final_points(sitting) == [SERVICE.points, 0]

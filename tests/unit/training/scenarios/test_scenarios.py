@@ -397,7 +397,7 @@ def test_scenario_solution_lists_the_helpers_that_it_uses() -> None:
         ["edit /etc/edit.conf s/a/$M1/", "restart_pod etcd; echo $HOME"]
     )
     assert helpers == ["edit", "restart_pod", "$M1"]
-    text = _scenario_text.solution(library.find("connection-refused-on-m1"), 1, "en", "shop")
+    text = solution_text.describe(library.find("connection-refused-on-m1"), 1, "en", "shop")
     assert f"edit, restart_pod: defined in {solution_text.helpers_file()}" in text.plain
 
 
@@ -796,6 +796,7 @@ def test_every_helper_that_needs_the_namespace_is_recognized():
     }
     # These are private, clean up, or work while the namespace does not exist.
     assert unrecognized == {
-        *("_print_uids", "_query", "delete_cluster_objects", "remove_images"),
+        *("_print_uids", "_query", "_network_change_age"),
+        *("delete_cluster_objects", "remove_images"),
         *("back_up_control_plane", "restore_control_plane", "expect_node"),
     }

@@ -14,7 +14,7 @@ EXAM = [f"exam-{verb}" for verb in ("start", "open", "next", "flag", "unflag", "
 ACTIONS = {
     "trace": ["pod", "deployment", "manifest"],
     "reports": ["verify", "drill"],
-    "practice": ["start", "check", "hint", "solve", "reset", *EXAM],
+    "practice": ["start", "check", "hint", "solve", "reset", "retry", *EXAM],
 }
 
 
