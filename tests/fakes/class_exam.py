@@ -20,6 +20,7 @@ from labtool.operations.saves import catalog, restore, state_directory
 from labtool.process import ExecResult
 from labtool.training.classroom import capacity, labs, power, record, scores
 from labtool.training.scenarios import attempts, exam
+from labtool.training.scenarios.exam import interruption
 from labtool.training.scenarios.script_runner import ScriptRunner
 
 LAB, OTHER = "k8s-1", "k8s-2"
@@ -119,6 +120,10 @@ class World:
             self.work.add(task)
             self.solved.add(task)
 
+    def repair(self, task, name=LAB):
+        """Solve a scenario outside an exam."""
+        self.broken.discard((name, task))
+
     def save(self, name=LAB):
         archive = paths.private_dir(catalog.save_dir(name, "s")) / catalog.STATE_ARCHIVE
         state_directory.pack(paths.lab_dir(name), archive)
@@ -167,7 +172,6 @@ def world(run, host, tmp_path, monkeypatch, capsys):
 
     monkeypatch.setattr(labs.lifecycle, "stop", lambda *_: world.step())
     monkeypatch.setattr(labs.lifecycle, "start", lambda t, *_, **__: world.restart(t.name))
-    monkeypatch.setattr(power, "_on_nodes", lambda *_: None)
     monkeypatch.setattr(power, "_wait_for_api", lambda _: None)
     monkeypatch.setattr(capacity, "restore_limits", lambda *_: None)
 
@@ -175,6 +179,8 @@ def world(run, host, tmp_path, monkeypatch, capsys):
     monkeypatch.setattr(labs.lifecycle, "delete", delete_lab)
     monkeypatch.setattr(ScriptRunner, "run", script)
     monkeypatch.setattr(_labs, "find", lambda name: (lab.find(name), host.provider))
+    monkeypatch.setattr(_labs, "split_lab", lambda a, _: (lab.find(a[0]), host.provider, a[1:]))
+    monkeypatch.setattr(interruption, "provider_for", lambda _: host.provider)
     monkeypatch.setattr(catalog, "find", lambda name, _: world.saves[name])
     monkeypatch.setattr(restore, "load", world.restore)
     monkeypatch.setattr(time, "time", lambda: world.now)

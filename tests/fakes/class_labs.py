@@ -8,6 +8,7 @@ from types import SimpleNamespace
 import pytest
 
 from labtool import cli
+from labtool.errors import ProviderError
 from labtool.model.plan import planning
 from labtool.model.state import lab
 from labtool.operations import lifecycle
@@ -26,6 +27,9 @@ class NoContainers:
 
     def delete(self, _):
         return []
+
+    def execute(self, topology, *_):
+        raise ProviderError(f"lab {topology.name} has no containers")
 
     def states(self, topology):
         return {n.name: "running" if lab.is_ready(topology) else "missing" for n in topology.nodes}

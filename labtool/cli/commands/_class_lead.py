@@ -46,7 +46,7 @@ def assign(
 ) -> None:
     """Start a lesson, scenario or challenge for every student.
 
-    Students who already have it open are skipped.
+    Students who already have it open are skipped. A practice exam is graded, and ends.
     """
     classroom, task_name = _class.split(args, "TASK", console)
     task, provider = tasks.find(classroom, task_name), _class.provider(classroom)
@@ -73,6 +73,7 @@ def assign(
         ["class", "assign", classroom.name, task.id, *flags, "--student"],
     )
     _class.run(classroom, operation, students, console)
+    tasks.remember(classroom.name, task)
     console.info(f"{task.id} is open for {counted(len(students), 'student')}.")
 
 
@@ -83,7 +84,7 @@ def _without_task(
         if not classroom.hosts:
             return not tasks.is_open(lab_name, task)
         current = mirror.state(classroom.name, lab_name).current
-        return current is None or current.id != task.id
+        return current is None or current.kind == "exam" or current.id != task.id
 
     return _matching(students, lacks_task)
 
@@ -101,12 +102,13 @@ def _matching(students: Sequence[Student], test: Callable[[str], object]) -> lis
 def _confirm_reset(
     classroom: Classroom, students: Sequence[Student], console: Console, *, yes: bool
 ) -> None:
-    def has_unsolved(name: str) -> bool:
+    def has_work(name: str) -> bool:
         task = mirror.state(classroom.name, name).current
-        return not task.solved if task else tasks.has_unsolved(name)
+        return (task.rolls_back or not task.solved) if task else tasks.has_work(name)
 
-    if working := _matching(students, has_unsolved):
-        console.confirm(f"Reset the unsolved tasks of {_class.names(working)}?", yes=yes)
+    if working := _matching(students, has_work):
+        question = f"End the open tasks of {_class.names(working)}, and discard their work on them?"
+        console.confirm(question, yes=yes)
 
 
 @click.group()
@@ -137,7 +139,7 @@ def start(
     if classroom.open_exam or is_retake:
         if has_draw_options:
             _require_same_draw(classroom, students[0], options, console)
-        students = _without_attempt(classroom, students, console, retake=bool(who))
+        students = _without_attempt(classroom, students, console, retake=bool(who), yes=yes)
         _confirm_reset(classroom, students, console, yes=yes)
     else:
         drawn = _draw(classroom, students[0], options, console)
@@ -154,7 +156,7 @@ def start(
     _class.run(classroom, operation, students, console)
     console.info(
         f"Started the exam for {counted(len(students), 'student')}: "
-        f"{counted(len(class_exam.tasks), 'task')} in {class_exam.minutes:g} minutes, "
+        f"{counted(len(class_exam.tasks), 'task')} in {class_exam.minutes:g} min, "
         f"seed {class_exam.seed}. next: labtool class exam end {name}"
     )
 
@@ -183,7 +185,7 @@ def _require_same_draw(
 
 
 def _without_attempt(
-    classroom: Classroom, students: Sequence[Student], console: Console, *, retake: bool
+    classroom: Classroom, students: Sequence[Student], console: Console, *, retake: bool, yes: bool
 ) -> list[Student]:
     """Return the students who can start the latest exam. `retake` includes those who finished."""
     by_lab = {score.lab: score for score in scores.read(classroom).scores}
@@ -195,7 +197,8 @@ def _without_attempt(
         if score.state == "finished":
             if not retake:
                 continue
-            console.warn(f"this attempt replaces the score of {score.student} ({score.per_cent}%)")
+            question = f"Replace the score of {score.student} ({score.per_cent}%) with a retake?"
+            console.confirm(question, yes=yes)
         selected.append(student)
     return selected
 
@@ -207,7 +210,7 @@ def _open_for(name: str, students: Sequence[Student]) -> ClassExam:
         for student in classroom.students:
             if student.host:
                 mirror.finalize_score(name, student.lab)
-        classroom = exams.set_ended(name, ended=False)
+    classroom = exams.open_for(name, [student.lab for student in students])
     for student in students:
         mirror.allow_attempt(name, student.lab)
     return classroom.exams[-1]
@@ -237,7 +240,7 @@ def end(
         flags = ["--yes", "--accept-zero"] if accept_zero else ["--yes"]
         operation = batch.Operation(
             "Grade the exam",
-            lambda s: exams.end(Examiner(lab.find(s.lab), provider, console, accept_zero)),
+            lambda s: tasks.end_exam(Examiner(lab.find(s.lab), provider, console, accept_zero)),
             ["class", "exam", "end", name, *flags, "--student"],
             retry=f"labtool class exam end {name}",
         )

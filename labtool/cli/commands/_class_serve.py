@@ -221,11 +221,6 @@ def links(  # noqa: PLR0913 - one per option
         classroom = record.update_student(name, student.lab, token=new_token())
     if count:
         console.info(f"Replaced {counted(count, 'link')}. No lab was changed.")
-    if replace_trainer and not replace_all:
-        console.warn(
-            "the old link could open every student's link. If someone may have used it: "
-            f"labtool class links {name} --replace-all"
-        )
     if not as_json:
         _show_links(console, classroom, omitted=old_tokens if count else ())
         return

@@ -30,6 +30,7 @@ from labtool.training.classroom import (
     power,
     record,
     roster,
+    scores,
 )
 from labtool.training.classroom.hosts import mirror, placement, remote
 from labtool.training.classroom.record import Classroom, Student
@@ -81,7 +82,7 @@ def status(console: Console, name: str | None, lang: str | None, *, as_json: boo
     }
     if classroom.hosts:
         columns["host"] = lambda row: classroom.student(row.lab).host
-    if any(row.current and row.current.failing for row in progress.students):
+    if any(_failing(row) != "-" for row in progress.students):
         columns["failing check"] = _failing
     if any(row.ports for row in progress.students):
         columns["ports"] = lambda row: " ".join(row.ports)
@@ -89,7 +90,7 @@ def status(console: Console, name: str | None, lang: str | None, *, as_json: boo
         table(columns, ([cell(r) for cell in columns.values()] for r in progress.students))
     )
     size = len(progress.students)
-    if started := [task for task in progress.tasks if task.solved or task.working]:
+    if started := [task for task in progress.tasks if task.assigned or task.solved or task.working]:
         rows = ((task.title, f"{task.solved} of {size}", str(task.working)) for task in started)
         console.show("")
         console.show(table(("task", "solved by", "working on it"), rows))
@@ -100,11 +101,15 @@ def status(console: Console, name: str | None, lang: str | None, *, as_json: boo
 
 
 def _failing(row: overview.Row) -> str:
-    failing = row.current.failing if row.current else None
-    if failing is None:
+    def describe(failing: overview.Failing) -> str:
+        return f"{failing.check} ({counted(failing.times, 'time')})"
+
+    if row.current is None:
         return "-"
-    text = f"{failing.check} ({counted(failing.times, 'time')})"
-    return f"STUCK: {text}" if failing.stuck else text
+    checks = [f"SKIPPED: {describe(failing)}" for failing in row.current.skipped]
+    if failing := row.current.failing:
+        checks.append(f"STUCK: {describe(failing)}" if failing.stuck else describe(failing))
+    return "; ".join(checks) or "-"
 
 
 def _describe(task: overview.Activity) -> str:
@@ -132,6 +137,7 @@ def reset(
     """Replace one student's lab with a new one.
 
     STUDENT is their name or their lab's. Their link, solved tasks, exam scores and saves are kept.
+    A running exam is graded, and ends.
     """
     classroom, student_name = _class.split(args, "STUDENT", console)
     name, student = classroom.name, classroom.student(student_name)
@@ -141,16 +147,14 @@ def reset(
             next_step=f"add it with labtool class create {name} --hosts INVENTORY",
         )
     moves = host not in {None, student.host}
-    if moves:
-        console.warn("saves do not move to another host")
-    elif remote.lost(classroom, [student]):
+    if not moves and remote.lost(classroom, [student]):
         raise remote.lost_error(name, [student])
-    if classroom.open_exam and not classroom.share:
-        console.warn(
-            "a reset ends a running exam with the tasks graded so far. For a new attempt: "
-            f"labtool class exam start {name} --student {student.lab}"
-        )
-    console.confirm(f"Discard lab {student.lab} of {student.name}?", yes=yes)
+    question = f"Discard lab {student.lab} of {student.name}"
+    if moves and (saves := mirror.state(name, student.lab).saves):
+        question += f" and its saves ({', '.join(saves)})"
+    if in_exam := student.lab in scores.running(classroom):
+        question += ", and end their exam"
+    console.confirm(f"{question}?", yes=yes)
     started = time.monotonic()
     if new_link:
         classroom = record.update_student(name, student.lab, token=new_token())
@@ -165,6 +169,8 @@ def reset(
     console.info(
         f"Lab {student.lab} of {student.name} is new ({time.monotonic() - started:.1f} s)."
     )
+    if in_exam:
+        console.info(f"For a retake: labtool class exam start {name} --student {student.lab}")
     if new_link and classroom.origin:
         console.raw(f"{link(classroom.origin, classroom.student(student.lab).token)}\n")
 

@@ -56,7 +56,8 @@ def run(
         _run_children(operation, students, console, workers)
         return
     for number, student in enumerate(students, start=1):
-        console.info(f"Lab {number} of {len(students)}: {student.lab} for {student.name}")
+        position = f" ({number} of {len(students)})" if len(students) > 1 else ""
+        console.info(f"Lab {student.lab} for {student.name}{position}")
         operation.action(student)
 
 

@@ -29,6 +29,12 @@ def _last_served(name: str, lab: str) -> float:
     return file.stat().st_mtime if file.exists() else 0.0
 
 
+def pause(lab: str, paused: float) -> None:
+    """Hold the clock of a lab's exam at a Unix time. The caller must hold the exam's lock."""
+    if running := exam.current(lab):
+        exam.save(lab, replace(running, paused=paused))
+
+
 def resume(name: str, lab: str, paused: float) -> None:
     """Move a lab's clocks back to the Unix time `paused`, or to when its exam was last served.
 
@@ -47,7 +53,8 @@ def resume(name: str, lab: str, paused: float) -> None:
         if (running := exam.current(lab)) and not running.ended:
             if running.supervised:
                 paused = _last_served(name, lab) or paused
-            exam.save(lab, replace(running, began=later(running.began), idle=later(running.idle)))
+            began, idle = later(running.began), later(running.idle)
+            exam.save(lab, replace(running, began=began, idle=idle, paused=0.0))
         _heartbeat(name, lab).touch(0o600)
     if attempt := attempts.current(lab):
         replace(attempt, began=later(attempt.began)).save(lab)

@@ -6,16 +6,16 @@ Its tasks are drawn once and stored with the class, so a student who starts late
 from __future__ import annotations
 
 import time
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import asdict, replace
 
 from labtool.console import Console
-from labtool.errors import LabtoolError, UsageError
+from labtool.errors import UsageError
 from labtool.model.plan.topology import Topology
 from labtool.provision.providers import Provider
 from labtool.training.classroom import record, tasks
 from labtool.training.classroom.record import ClassExam, Classroom
-from labtool.training.scenarios import exam, library, phrases, score_history
+from labtool.training.scenarios import exam, library
 from labtool.training.scenarios.exam import Exam, Examiner, clock
 
 
@@ -63,30 +63,18 @@ def start(topology: Topology, provider: Provider, class_exam: ClassExam, console
     """Start the exam in a lab, after ending the student's own task or practice exam."""
     if running(topology.name, class_exam) and not awaits_cleanup(topology.name):
         return
-    if (own := exam.current(topology.name)) and own.started:
-        try:
-            end(Examiner(topology, provider, console))
-        except LabtoolError as error:
-            error.next_step = f"labtool exam end {topology.name} --accept-zero; then retry"
-            raise
     topology = tasks.end(topology, provider, console)
-    fields = class_exam.model_dump(exclude={"started", "ended"})
+    fields = class_exam.model_dump(exclude={"started", "ended", "retakes"})
     # labtool 0.4 stored the tasks' own directories, which can be edited.
     fields["tasks"] = tuple(map(library.freeze, class_exam.tasks))
     Examiner(topology, provider, console).start(Exam(**fields, supervised=True))
-
-
-def end(examiner: Examiner) -> None:
-    """Grade a lab's exam, and store the score."""
-    score_history.store(examiner.finish(), examiner.lab, phrases.language(None))
-    exam.end(examiner.lab)
 
 
 def close(classroom: Classroom) -> Classroom:
     """End the class's exam."""
     for student in classroom.students:
         withdraw(student.lab)
-    return set_ended(classroom.name, ended=True)
+    return _update_latest(classroom.name, lambda _: {"ended": True, "retakes": ()})
 
 
 def withdraw(lab: str) -> None:
@@ -104,12 +92,21 @@ def keep_grades(labs: Iterable[str]) -> None:
             exam.save(lab, replace(own, ended=own.ended or time.time(), final=True))
 
 
-def set_ended(name: str, *, ended: bool) -> Classroom:
-    """Record that the class's latest exam has ended, or open it again."""
+def open_for(name: str, labs: Sequence[str]) -> Classroom:
+    """Let these labs take the class's latest exam, even if it has ended."""
 
+    def fields(latest: ClassExam) -> dict[str, object]:
+        is_reopened = latest.ended or latest.retakes
+        retakes = tuple(dict.fromkeys((*latest.retakes, *labs))) if is_reopened else ()
+        return {"ended": False, "retakes": retakes}
+
+    return _update_latest(name, fields)
+
+
+def _update_latest(name: str, fields: Callable[[ClassExam], dict[str, object]]) -> Classroom:
     def change(classroom: Classroom) -> Classroom:
         *earlier, latest = classroom.exams
-        exams = (*earlier, latest.model_copy(update={"ended": ended}))
+        exams = (*earlier, latest.model_copy(update=fields(latest)))
         return classroom.model_copy(update={"exams": exams})
 
     return record.update(name, change)

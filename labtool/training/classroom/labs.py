@@ -285,6 +285,7 @@ def _delete_lab(
     lab_name: str, provider: DockerProvider, console: Console, *, keep_score: bool
 ) -> None:
     with without_commands(lab_name, console):
-        if keep_score:
-            score_history.store_unfinished(lab_name, console)
+        pass  # grading takes the exam's lock itself
+    if keep_score:
+        score_history.store_unfinished(lab_name, console, provider)
     lifecycle.delete(lab_name, [provider], console)

@@ -19,13 +19,12 @@ from labtool.training.classroom import record
 from labtool.training.classroom.record import Classroom, Student
 from labtool.training.courses import attempts as course_attempts
 from labtool.training.courses import catalog, files, lessons
-from labtool.training.scenarios import attempts, exam, failed_check, library, progress
+from labtool.training.scenarios import attempts, baseline, exam, failed_check, library, progress
 from labtool.training.scenarios.aliases import current_id
+from labtool.training.scenarios.failed_check import FailedCheck
 from labtool.training.scenarios.model import read
 
 State = Literal["running", "degraded", "stopped", "not ready", "missing", "unreachable"]
-# A student is stuck if one check has failed this many times in a row, or for this long.
-_STUCK_TIMES, _STUCK_SECONDS = 3, 300
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,6 +46,8 @@ class Activity:
         seconds: the time spent on it, which stops when it is solved.
         step: the number of an exam's open task, or of a course scenario's passed steps.
         steps: the number of all such tasks or steps.
+        skipped: the steps that the student was stuck on, and has skipped.
+        rolls_back: whether its reset also discards the student's other work.
     """
 
     kind: Literal["scenario", "exam", "course"]
@@ -58,6 +59,8 @@ class Activity:
     step: int = 0
     steps: int = 0
     failing: Failing | None = None
+    skipped: tuple[Failing, ...] = ()
+    rolls_back: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -91,17 +94,22 @@ class Row:
 
 @dataclass(frozen=True, slots=True)
 class Task:
-    """A scenario, with the numbers of students who have solved it and who are working on it."""
+    """A scenario, with the numbers of students who have solved it and who are working on it.
+
+    Attributes:
+        assigned: whether the trainer has given it as a task, or in an exam.
+    """
 
     id: str
     title: str
     solved: int
     working: int
+    assigned: bool = False
 
 
 @dataclass(frozen=True, slots=True)
 class Overview:
-    """A class. `tasks` has the scenarios of its course in order, then others that were started."""
+    """A class. `tasks` has the scenarios of its course in order, then assigned and other ones."""
 
     name: str
     students: tuple[Row, ...]
@@ -124,7 +132,7 @@ class Reader:
         """Return the current progress of a class."""
         labs = {topology.name: topology for topology in lab.known()}
         rows = tuple(self._row(classroom, s, labs.get(s.lab)) for s in classroom.students)
-        return Overview(classroom.name, rows, self._tasks(rows))
+        return Overview(classroom.name, rows, self._tasks(classroom, rows))
 
     def _row(self, classroom: Classroom, student: Student, topology: Topology | None) -> Row:
         solved = tuple(
@@ -140,7 +148,7 @@ class Reader:
             map("{host_port}:{node_port}/{protocol}".format_map, topology.published_ports)
         )
         try:
-            return Row(student.name, student.lab, state, ports, self._activity(student.lab), solved)
+            return Row(student.name, student.lab, state, ports, self._activity(student), solved)
         except LabtoolError as error:  # one lab must not hide the others
             return Row(student.name, student.lab, state, ports, None, solved, error.what)
 
@@ -152,7 +160,8 @@ class Reader:
             return "running"
         return "degraded" if any(running) else "stopped"
 
-    def _activity(self, lab_name: str) -> Activity | None:
+    def _activity(self, student: Student) -> Activity | None:
+        lab_name, paused = student.lab, student.stopped
         if running_exam := exam.current(lab_name):
             task = running_exam.task
             return Activity(
@@ -170,11 +179,15 @@ class Reader:
                 "course",
                 task_id,
                 self._titles.get(task_id, scenario.title),
-                round(run.solved or attempts.seconds_since(run.began)),
+                round(run.solved or attempts.seconds_since(run.began, paused)),
                 solved=bool(run.solved),
                 step=len(run.passed),
                 steps=len(scenario.graded_steps),
-                failing=None if run.solved else self._failing(lab_name),
+                failing=None if run.solved else self._failing(student),
+                skipped=tuple(
+                    self._describe(f, stuck=True) for f in failed_check.skipped(lab_name)
+                ),
+                rolls_back=baseline.reset_discards_changes(lab_name),
             )
         if attempt := attempts.current(lab_name):
             task = attempt.scenario
@@ -182,38 +195,48 @@ class Reader:
                 "scenario",
                 current_id(task.id),
                 task.title.in_language(self._language),
-                round(attempt.solved or attempts.seconds_since(attempt.began)),
+                round(attempt.solved or attempts.seconds_since(attempt.began, paused)),
                 solved=bool(attempt.solved),
                 hints=attempt.hints,
-                failing=None if attempt.solved else self._failing(lab_name),
+                failing=None if attempt.solved else self._failing(student),
+                rolls_back=baseline.reset_discards_changes(lab_name),
             )
         return None
 
-    def _failing(self, lab_name: str) -> Failing | None:
-        if (failure := failed_check.current(lab_name)) is None:
+    def _failing(self, student: Student) -> Failing | None:
+        if (failure := failed_check.current(student.lab)) is None:
             return None
-        seconds = attempts.seconds_since(failure.since)
-        return Failing(
-            failure.titles.get(self._language, ""),
-            files.printable(failure.detail),
-            failure.times,
-            stuck=failure.times >= _STUCK_TIMES or seconds >= _STUCK_SECONDS,
-        )
+        return self._describe(failure, stuck=failure.is_stuck(student.stopped))
 
-    def _title(self, task: str) -> str:
+    def _describe(self, failure: FailedCheck, *, stuck: bool) -> Failing:
+        title = failure.titles.get(self._language, "")
+        return Failing(title, files.printable(failure.detail), failure.times, stuck)
+
+    def _title(self, task: str, directory: str = "") -> str:
         if task not in self._titles:
             self._titles[task] = task
             with suppress(LabtoolError, KeyError):  # it was removed, or has become invalid
-                scenario = read(library.directories()[task])
+                scenario = read(Path(directory) if directory else library.directories()[task])
                 self._titles[task] = scenario.title.in_language(self._language)
         return self._titles[task]
 
-    def _tasks(self, rows: tuple[Row, ...]) -> tuple[Task, ...]:
+    def _assigned(self, classroom: Classroom) -> dict[str, str]:
+        """Return the titles of the tasks that the trainer has given, by ID."""
+        titles = {task: self._title(task) for task in map(current_id, classroom.assigned)}
+        for directory in (task for class_exam in classroom.exams for task in class_exam.tasks):
+            task = exam.task_id(directory)
+            titles[task] = self._title(task, directory)
+        return titles
+
+    def _tasks(self, classroom: Classroom, rows: tuple[Row, ...]) -> tuple[Task, ...]:
+        assigned = self._assigned(classroom)
         solved = [entry for row in rows for entry in row.solved]
         working = [row.current for row in rows if row.current and not row.current.solved]
-        titles = self._course_titles | {entry.id: entry.title for entry in solved}
+        titles = self._course_titles | assigned
+        titles |= {entry.id: entry.title for entry in solved if entry.id not in titles}
         titles |= {activity.id: activity.title for activity in working}
         solves, workers = Counter(e.id for e in solved), Counter(a.id for a in working)
         return tuple(
-            Task(task, title, solves[task], workers[task]) for task, title in titles.items()
+            Task(task, title, solves[task], workers[task], task in assigned)
+            for task, title in titles.items()
         )

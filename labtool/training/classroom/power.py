@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 
 from labtool.clients.kube import readiness
 from labtool.console import Console
@@ -16,14 +16,10 @@ from labtool.operations import lifecycle
 from labtool.provision.providers import Provider
 from labtool.training.classroom import batch, capacity, clocks, labs, record
 from labtool.training.classroom.record import Classroom, Student
-from labtool.training.scenarios import attempts, exam
+from labtool.training.scenarios import exam
 from labtool.training.scenarios.exam import Examiner
 from labtool.wait import poll
 
-# A node's /tmp is in memory, and students often write their manifests there.
-_ARCHIVE = "/var/lib/labtool-tmp.tar"
-_SAVE_TMP = f"tar -cf {_ARCHIVE} -C /tmp --anchored --exclude='./systemd-private-*' . || [ $? = 1 ]"
-_RESTORE_TMP = f"[ ! -e {_ARCHIVE} ] || {{ tar -xpf {_ARCHIVE} -C /tmp && rm {_ARCHIVE}; }}"
 # The task may have broken the API server on purpose, so the wait for it is short.
 _API_SECONDS = 60
 
@@ -31,19 +27,16 @@ _API_SECONDS = 60
 def stop(name: str, student: Student, provider: Provider, console: Console) -> None:
     """Close a student's link, and stop their lab."""
     with labs.lock(name, student):
-        if not record.read(name).student(student.lab).stopped:
-            record.update_student(name, student.lab, stopped=time.time())
+        stopped = record.read(name).student(student.lab).stopped or time.time()
+        record.update_student(name, student.lab, stopped=stopped)
         with labs.without_commands(student.lab, console):
             topology = lab.find(student.lab)
+            with _warn_on_error(console):
+                clocks.pause(student.lab, stopped)
             if record.is_running(student.lab, provider):
                 with _warn_on_error(console):
                     Examiner(topology, provider, console).record_progress()
-            # Restore first, so that an archive that was never unpacked is not overwritten.
-            _on_nodes(topology, provider, f"{_RESTORE_TMP}; {_SAVE_TMP}", console)
             lifecycle.stop(topology, provider, console)
-        with suppress(LabtoolError):  # `class status` reports a damaged record
-            if (task := attempts.current(student.lab)) and task.scenario.volatile:
-                console.warn(f"{task.scenario.id} may not survive the restart")
 
 
 def starting(classroom: Classroom, provider: Provider, console: Console) -> batch.Operation:
@@ -69,7 +62,6 @@ def start(name: str, student: Student, provider: Provider, console: Console) -> 
         if has_task and topology.creates_cluster:
             with console.step("Wait for the API server"):
                 _wait_for_api(topology)
-        _on_nodes(topology, provider, _RESTORE_TMP, console)
         if stopped := record.read(name).student(student.lab).stopped:
             with _warn_on_error(console):
                 clocks.resume(name, student.lab, stopped)
@@ -92,11 +84,3 @@ def _wait_for_api(topology: Topology) -> None:
     for _ in poll(_API_SECONDS * topology.patience, every=1):
         if readiness.api_servers_ready(topology):
             return
-
-
-def _on_nodes(topology: Topology, provider: Provider, script: str, console: Console) -> None:
-    """Save or restore /tmp on the running nodes."""
-    states = provider.states(topology)
-    for node in (node for node in topology.nodes if states[node.name] == "running"):
-        if (result := provider.execute(topology, node, ["sh", "-c", script])).code:
-            console.warn(f"failed to keep /tmp of {node.machine}: {result.error.strip()[-200:]}")

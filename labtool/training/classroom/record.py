@@ -6,6 +6,7 @@ changes.
 
 from __future__ import annotations
 
+import hmac
 import json
 from collections.abc import Callable, Collection
 from contextlib import AbstractContextManager
@@ -91,6 +92,7 @@ class ClassExam(BaseModel, frozen=True):
     Attributes:
         started: the time of the draw, in ISO 8601 and UTC.
         ended: whether the trainer has ended it.
+        retakes: if it was opened again after its end, the labs for which it was.
     """
 
     certification: str
@@ -100,6 +102,7 @@ class ClassExam(BaseModel, frozen=True):
     missing: dict[str, int]
     started: str
     ended: bool = False
+    retakes: tuple[str, ...] = ()
 
 
 class Classroom(BaseModel, frozen=True):
@@ -114,6 +117,7 @@ class Classroom(BaseModel, frozen=True):
         origin: the scheme, host and port at which the class was last served.
         address: the options with which it was served.
         last_number: the number of the latest lab. That of a removed student is not used again.
+        assigned: the IDs of the tasks that the trainer has assigned.
         bundle: the trainer's own bundle for the hosts, if any.
         no_pull: whether the hosts preload only those images of the course that they have.
         share: whether this is a host's part of a class that another computer manages.
@@ -130,6 +134,7 @@ class Classroom(BaseModel, frozen=True):
     origin: str = ""
     address: Address | None = None
     last_number: int = 0
+    assigned: tuple[str, ...] = ()
     exams: tuple[ClassExam, ...] = ()
     hosts: tuple[Host, ...] = ()
     one_per_host: bool = False
@@ -168,6 +173,22 @@ class Classroom(BaseModel, frozen=True):
     def open_exam(self) -> ClassExam | None:
         """The exam that the class is taking, if any."""
         return next((exam for exam in self.exams if not exam.ended), None)
+
+    def visitor(self, student: Student) -> Student:
+        """Return a student with the token with which the trainer opens their lab.
+
+        It reveals no link, and is replaced together with the trainer's or the student's.
+        """
+        token = hmac.new(self.token.encode(), student.token.encode(), "sha256").hexdigest()
+        return student.model_copy(update={"token": token})
+
+    def withheld_tasks(self, lab: str) -> tuple[str, ...]:
+        """Return the exam tasks whose answers a student may not see yet.
+
+        A retake withholds nothing from the others, who have already seen their reports.
+        """
+        exam = self.open_exam
+        return exam.tasks if exam and (not exam.retakes or lab in exam.retakes) else ()
 
     def student(self, name_or_lab: str) -> Student:
         """Return the student with this lab or name.
@@ -313,9 +334,11 @@ def _unused_newer_fields(classroom: Classroom) -> dict[str, Any]:
     for field in ("self_signed", "url", "app_url", "port"):
         if not getattr(classroom.address, field, None):
             unused["address"].add(field)
-    for field in ("hosts", "one_per_host", "bundle", "no_pull", "share", "lock"):
+    for field in ("hosts", "one_per_host", "bundle", "no_pull", "share", "lock", "assigned"):
         if not getattr(classroom, field):
             unused[field] = True
+    if not any(exam.retakes for exam in classroom.exams):
+        unused["exams"] = {"__all__": {"retakes"}}
     if not classroom.hosts:
         unused["students"] = {"__all__": {"host"}}
     return unused

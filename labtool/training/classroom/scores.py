@@ -28,7 +28,7 @@ class Score:
 
     Attributes:
         state: `not started`, `in progress`, `not graded`, `finished` or `unreadable`.
-        points: the points earned for each task that the student opened, by its ID.
+        points: the points earned for each task, by its ID, once the student has finished.
         problem: why the latest grading failed, if it did.
     """
 
@@ -124,6 +124,7 @@ def _finished(classroom: Classroom, student: Student, number: int) -> Score | No
             continue
         report = results.read([file])[0]
         if report.supervised and report.seed == class_exam.seed:
+            reached = {current_id(task.scenario): task.reached for task in report.tasks}
             return Score(
                 student.name,
                 student.lab,
@@ -132,7 +133,7 @@ def _finished(classroom: Classroom, student: Student, number: int) -> Score | No
                 passed=report.passed,
                 minutes=round(report.minutes),
                 ended=ended,
-                points={current_id(task.scenario): task.reached for task in report.tasks},
+                points=dict.fromkeys(map(task_id, class_exam.tasks), 0) | reached,
             )
     return None
 

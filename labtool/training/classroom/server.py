@@ -67,8 +67,8 @@ class ClassServer(Router):
         self.stop = asyncio.Event()
         self._classroom: Classroom = record.read(name)
         self._revision: tuple[int, int] | None = None
-        self._students: dict[str, Student] = {}  # by path prefix
-        self._seats: dict[str, _Seat] = {}  # by lab
+        self._students: dict[str, Student] = {}  # by path prefix, also as the trainer's visitors
+        self._seats: dict[str, _Seat] = {}  # by token
         self._tunnels: dict[str, Tunnel] = {}
         self._trainer = trainer.Trainer(self._classroom, provider, language)
         self._nobody = self._application([], "")
@@ -79,7 +79,8 @@ class ClassServer(Router):
         self._refresh()
         prefix = "/".join(request.path.split("/")[:2])
         if student := self._students.get(prefix):
-            self._trainer.last_seen[student.lab] = time.monotonic()
+            if student in self._classroom.students:  # a visit by the trainer does not count
+                self._trainer.last_seen[student.lab] = time.monotonic()
             return self._student_application(student).find_handler(request)
         return self._trainer_pages.get(prefix, self._nobody).find_handler(request)
 
@@ -109,25 +110,24 @@ class ClassServer(Router):
         return self._application(routes, student.token, reason=reason)
 
     def _local_seat(self, student: Student) -> _Seat:
-        if student.lab not in self._seats:
+        if student.token not in self._seats:
             session = UiSession(lab.find(student.lab), self._provider, self._language, self._xterm)
             session.in_class = True
             pages = server.application(session, student.token, self._site, denied=_DENIED)
-            self._seats[student.lab] = _Seat(student, session, pages)
-        seat, course = self._seats[student.lab], self._classroom.course
+            self._seats[student.token] = _Seat(student, session, pages)
+        seat, course = self._seats[student.token], self._classroom.course
         assert isinstance(seat.session, UiSession)  # noqa: S101 - for mypy
         seat.session.course = Path(course) if course else None
-        class_exam = self._classroom.open_exam
-        seat.session.exam_tasks = class_exam.tasks if class_exam else ()
+        seat.session.exam_tasks = self._classroom.withheld_tasks(student.lab)
         return seat
 
     def _remote_seat(self, student: Student, tunnel: Tunnel) -> _Seat:
-        if student.lab not in self._seats:
+        if student.token not in self._seats:
             session = proxy.Session(self._classroom.name, student.lab, tunnel)
             routes = proxy.routes(path_prefix(student.token), self._xterm)
             pages = self._application(routes, student.token, session=session)
-            self._seats[student.lab] = _Seat(student, session, pages)
-        return self._seats[student.lab]
+            self._seats[student.token] = _Seat(student, session, pages)
+        return self._seats[student.token]
 
     def _follow_hosts(self) -> None:
         """Keep a tunnel to each host on which a lab has been created."""
@@ -145,7 +145,9 @@ class ClassServer(Router):
             if (revision := (stat.st_ino, stat.st_mtime_ns)) == self._revision:
                 return
             self._classroom, self._revision = record.read(self._classroom.name), revision
-            self._students = {path_prefix(s.token): s for s in self._classroom.students}
+            students = self._classroom.students
+            visitors = map(self._classroom.visitor, students)
+            self._students = {path_prefix(s.token): s for s in (*students, *visitors)}
             self._trainer.follow(self._classroom)
             self._follow_hosts()
             self._trainer_pages = {path_prefix(self._classroom.token): self._trainer_application()}
@@ -157,9 +159,9 @@ class ClassServer(Router):
 
     def _close_outdated_seats(self) -> None:
         """End the session of each student who was removed, or whose link or lab has changed."""
-        for name, seat in list(self._seats.items()):
-            if seat.student != self._students.get(path_prefix(seat.student.token)):
-                del self._seats[name]
+        for token, seat in list(self._seats.items()):
+            if seat.student != self._students.get(path_prefix(token)):
+                del self._seats[token]
                 asyncio.get_running_loop().run_in_executor(None, seat.session.close)
 
     def _trainer_application(self) -> Application:

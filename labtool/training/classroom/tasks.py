@@ -3,22 +3,34 @@
 from __future__ import annotations
 
 import os
+from dataclasses import replace
 from pathlib import Path
 
 from labtool.console import Console
-from labtool.errors import UsageError
+from labtool.errors import LabtoolError, UsageError
 from labtool.model.plan.topology import Topology
 from labtool.model.state import lab as lab_state
 from labtool.provision.providers import Provider
 from labtool.training.challenges import code
 from labtool.training.challenges import play as challenge_play
 from labtool.training.challenges.code import Challenge
+from labtool.training.classroom import record
 from labtool.training.classroom.record import Classroom
 from labtool.training.courses import attempts as course_attempts
 from labtool.training.courses import catalog, lessons
+from labtool.training.courses import offline as offline_rules
 from labtool.training.courses import play as course_play
 from labtool.training.courses.model import Scenario as CourseScenario
-from labtool.training.scenarios import attempts, exam, library, play
+from labtool.training.scenarios import (
+    attempts,
+    baseline,
+    exam,
+    library,
+    phrases,
+    play,
+    score_history,
+)
+from labtool.training.scenarios.exam import Examiner
 from labtool.training.scenarios.model import Scenario
 from labtool.training.scenarios.script_runner import ScriptRunner
 
@@ -98,14 +110,33 @@ def is_open(lab: str, task: Task) -> bool:
     if run := course_attempts.current(lab):
         same_place = run.scenario.directory == getattr(task, "directory", None)
         return bool(run.began) and same_place and run.scenario.lesson == getattr(task, "lesson", 0)
-    attempt = attempts.current(lab)
+    attempt = None if exam.is_running(lab) else attempts.current(lab)
     return bool(attempt and attempt.began and attempt.scenario.id == task.id)
 
 
-def has_unsolved(lab: str) -> bool:
-    """Return whether `end` would discard unfinished work."""
+def _was_restarted(topology: Topology, provider: Provider) -> bool:
+    attempt = attempts.current(topology.name)
+    return attempt is not None and play.was_restarted(topology, provider, attempt)
+
+
+def remember(name: str, task: Task) -> None:
+    """Count a task in the class's total, even if nobody solves it."""
+
+    def add(classroom: Classroom) -> Classroom:
+        assigned = tuple(dict.fromkeys((*classroom.assigned, task.id)))
+        return classroom.model_copy(update={"assigned": assigned})
+
+    record.update(name, add)
+
+
+def has_work(lab: str) -> bool:
+    """Return whether `end` would end an exam, or discard anything but a solved task."""
+    if (own := exam.current(lab)) and own.started and not own.final:
+        return True
     attempt = attempts.current(lab) or course_attempts.current(lab)
-    return bool(attempt and attempt.began and not attempt.solved)
+    if attempt is None or not attempt.began:
+        return False
+    return not attempt.solved or baseline.reset_discards_changes(lab)
 
 
 def rebuilds(topology: Topology, provider: Provider, task: Task) -> bool:
@@ -114,8 +145,20 @@ def rebuilds(topology: Topology, provider: Provider, task: Task) -> bool:
     return isinstance(task, CourseScenario) and bool(course.question(topology, provider, task))
 
 
+def end_exam(examiner: Examiner) -> None:
+    """Grade a lab's exam, and store the score."""
+    score_history.store(examiner.finish(), examiner.lab, phrases.language(None))
+    exam.end(examiner.lab)
+
+
 def end(topology: Topology, provider: Provider, console: Console) -> Topology:
-    """Reset the lab's task, if it has one."""
+    """Grade the lab's exam and reset its task, if it has them."""
+    if (own := exam.current(topology.name)) and own.started:
+        try:
+            end_exam(Examiner(topology, provider, console))
+        except LabtoolError as error:
+            error.next_step = f"labtool exam end {topology.name} --accept-zero; then retry"
+            raise
     if course_play.can_reset(topology.name):
         return course_play.reset(topology, provider, console)
     if attempt := attempts.current(topology.name):
@@ -131,19 +174,21 @@ def start(
     """Replace the lab's task with this one. The student's page opens a course's first page.
 
     Raises:
-        UsageError: the lab does not support the task, or an exam is running.
+        UsageError: the lab does not support the task, or is taking the class's exam.
     """
     require_supported(topology, provider, task)
-    if exam.is_running(topology.name):
+    if (class_exam := exam.of_class(topology.name)) and not class_exam.final:
         raise UsageError(
-            f"an exam is running on lab {topology.name}",
-            next_step=f"labtool exam end {topology.name}",
+            f"lab {topology.name} is taking the class's exam",
+            next_step=f"labtool class exam end --student {topology.name}",
         )
-    if is_open(topology.name, task):
-        if offline and not getattr(course_attempts.current(topology.name), "offline", False):
-            console.warn("the task is already open, so outside network access stays allowed")
+    if is_open(topology.name, task) and not _was_restarted(topology, provider):
+        if offline:
+            offline_rules.block(topology, provider)
+            course_attempts.update(topology.name, lambda run: replace(run, offline=True))
         return
     topology = end(topology, provider, console)
+    exam.end(topology.name)  # a practice exam whose start was interrupted
     if isinstance(task, CourseScenario):
         course_play.start(topology, provider, task, console, block_network=offline)
     else:

@@ -41,7 +41,7 @@ class Trainer:
     """Holds what the trainer's page needs between requests.
 
     Attributes:
-        last_seen: the monotonic time of the latest request for each lab.
+        last_seen: the monotonic time of each student's latest request, by lab.
     """
 
     def __init__(self, classroom: Classroom, provider: Provider, language: str) -> None:
@@ -96,8 +96,8 @@ class Trainer:
         }
 
     def link(self, parameters: Parameters) -> Json:
-        """Return the path of a student's link. The page lists none, as it may be projected."""
-        return {"path": link("", self._student(parameters).token)}
+        """Return the path at which the trainer opens a student's lab."""
+        return {"path": link("", self._classroom.visitor(self._student(parameters)).token)}
 
     def csv(self, _: Parameters) -> Json:
         """Return the results of the latest exam."""
@@ -116,18 +116,21 @@ class Trainer:
     def assign(self, parameters: Parameters) -> Json:
         """Start a task for one student, or else for everyone."""
         task = tasks.find(self._classroom, parameters["task"])
-        who = [f"--student={self._student(parameters).lab}"] if parameters["lab"] else []
-        return self._run(_EVERYONE, "assign", *who, "--yes", "--", task.id)
+        return self._run(_EVERYONE, "assign", *self._who(parameters), "--yes", "--", task.id)
 
     def start_exam(self, parameters: Parameters) -> Json:
-        """Start a new exam, or the open one for the students who lack it."""
+        """Start a new exam, or the latest one for one student or for those who lack it."""
         new = [f"--exam={practice.selected_exam(parameters)}", f"--tasks={parameters['tasks']}"]
-        return self._run(_EVERYONE, "exam start", "--yes", *(new if parameters["tasks"] else []))
+        options = new if parameters["tasks"] else self._who(parameters)
+        return self._run(_EVERYONE, "exam start", "--yes", *options)
 
     def end_exam(self, parameters: Parameters) -> Json:
         """End the exam for one student, or else for everyone."""
-        who = [f"--student={self._student(parameters).lab}"] if parameters["lab"] else []
-        return self._run(_EVERYONE, "exam end", "--yes", *who, *practice.accept_zero(parameters))
+        options = [*self._who(parameters), *practice.accept_zero(parameters)]
+        return self._run(_EVERYONE, "exam end", "--yes", *options)
+
+    def _who(self, parameters: Parameters) -> list[str]:
+        return [f"--student={self._student(parameters).lab}"] if parameters["lab"] else []
 
     def _run(self, key: str, verb: str, *arguments: str) -> Json:
         command = ["class", *verb.split(), self._classroom.name, *arguments]

@@ -152,7 +152,7 @@ def open_page(runner: Runner, name: str | None = None) -> Opened:
         nonlocal first_time
         if page.name not in stored.opened:
             first_time = True
-            failed_check.clear(runner.topology.name)
+            failed_check.skip(runner.topology.name)
             if page.background:
                 runner.launch(page, "background")
             stored = replace(stored, opened=(*stored.opened, page.name))
@@ -221,14 +221,18 @@ def check(runner: Runner, name: str | None = None, *, language: str = "") -> Che
         passed = tuple(dict.fromkeys((*stored.passed, page.name)))
         return _record_if_solved(replace(stored, passed=passed), scenario)
 
-    failed_check.clear(topology.name)
+    failed_check.record_pass(topology.name, _in_english(attempt, page).title)
     attempts.update(topology.name, record)
     return CheckResult(page, passed=True, output=outcome.output)
 
 
+def _in_english(attempt: Attempt, page: Page) -> Page:
+    return replace(attempt, language="en").scenario.page(page.name)
+
+
 def _record_failure(topology: Topology, attempt: Attempt, page: Page, output: str) -> None:
     """Store the step's title in each language, and the cause, for the trainer of a class."""
-    english = replace(attempt, language="en").scenario.page(page.name)
+    english = _in_english(attempt, page)
     lines = output.strip().split("\n")
     failed_check.record(
         topology.name,

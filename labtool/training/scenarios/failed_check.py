@@ -14,9 +14,12 @@ from pydantic import TypeAdapter
 
 from labtool import paths
 from labtool.training.scenarios import progress
+from labtool.training.scenarios.attempts import seconds_since
 from labtool.training.scenarios.phrases import LANGUAGES
 
 _MAX_DETAIL = 300
+# A student is stuck if one check has failed this many times in a row, or for this long.
+_STUCK_TIMES, _STUCK_SECONDS = 3, 300
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,12 +38,20 @@ class FailedCheck:
     times: int
     since: float
 
+    def is_stuck(self, paused: float = 0.0) -> bool:
+        """Return whether the student is stuck on it now, or when their clock was `paused`."""
+        return self.times >= _STUCK_TIMES or seconds_since(self.since, paused) >= _STUCK_SECONDS
 
-_FAILED_CHECK = TypeAdapter(FailedCheck)
+
+_FAILED_CHECK, _FAILED_CHECKS = TypeAdapter(FailedCheck), TypeAdapter(list[FailedCheck])
 
 
 def _file(lab: str) -> Path:
     return progress.own_file(lab).with_suffix(".check")
+
+
+def _skipped_file(lab: str) -> Path:
+    return progress.own_file(lab).with_suffix(".skipped")
 
 
 def current(lab: str) -> FailedCheck | None:
@@ -66,6 +77,36 @@ def save(lab: str, failure: FailedCheck) -> None:
     paths.write_private(_file(lab), _FAILED_CHECK.dump_json(failure))
 
 
-def clear(lab: str) -> None:
-    """Forget the failure, because the student has moved on."""
+def skipped(lab: str) -> list[FailedCheck]:
+    """Return the checks of the open task that the student was stuck on, and has skipped."""
+    try:
+        return _FAILED_CHECKS.validate_json(_skipped_file(lab).read_bytes())
+    except (OSError, ValueError):
+        return []
+
+
+def _skipped_except(lab: str, title: str) -> list[FailedCheck]:
+    return [failure for failure in skipped(lab) if failure.titles.get("en") != title]
+
+
+def skip(lab: str) -> None:
+    """Record that the student has gone on to another step without passing the failing check."""
+    if (failure := current(lab)) and failure.is_stuck():
+        failures = [*_skipped_except(lab, failure.titles.get("en", "")), failure]
+        paths.write_private(_skipped_file(lab), _FAILED_CHECKS.dump_json(failures))
     _file(lab).unlink(missing_ok=True)
+
+
+def record_pass(lab: str, title: str) -> None:
+    """Forget the failures of the check with this English title."""
+    if (failure := current(lab)) and failure.titles.get("en") == title:
+        _file(lab).unlink()
+    if skipped(lab):
+        remaining = _FAILED_CHECKS.dump_json(_skipped_except(lab, title))
+        paths.write_private(_skipped_file(lab), remaining)
+
+
+def clear(lab: str) -> None:
+    """Forget all failures, because their task has ended."""
+    _file(lab).unlink(missing_ok=True)
+    _skipped_file(lab).unlink(missing_ok=True)

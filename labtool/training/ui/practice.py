@@ -5,6 +5,7 @@ It also decides which other views are hidden during a task, because they could r
 
 from __future__ import annotations
 
+import json
 from contextlib import suppress
 from dataclasses import asdict
 from pathlib import Path
@@ -25,7 +26,10 @@ from labtool.training.scenarios import (
     phrases,
     progress,
     readiness,
+    results,
+    score,
     score_history,
+    solution_text,
 )
 from labtool.training.scenarios.aliases import current_id
 from labtool.training.scenarios.attempts import Attempt
@@ -66,7 +70,9 @@ def catalog(session: UiSession, parameters: Parameters) -> Json:
     """List an exam's scenarios with what the lab lacks for them, and the lab's results in it."""
     lab, selected = session.topology.name, selected_exam(parameters)
     runner = ScriptRunner(session.topology, session.provider)
-    solved, scenarios = progress.solved(lab), library.for_exam(selected)
+    # Which tasks of the class's exam were solved is part of the withheld score.
+    solved = progress.solved(lab).keys() - map(exam.task_id, session.exam_tasks)
+    scenarios = library.for_exam(selected)
     runnable = [scenario for scenario in scenarios if not runner.unmet_requirements(scenario)]
     # During an exam, earlier reports could reveal answers.
     files = [] if exam.current(lab) or session.exam_tasks else score_history.files(lab)
@@ -96,7 +102,7 @@ def catalog(session: UiSession, parameters: Parameters) -> Json:
             }
             for scenario in scenarios
         ],
-        "scores": _scores(files, selected),
+        "scores": _scores(files, selected, parameters.language),
     }
 
 
@@ -112,21 +118,41 @@ def challenges(session: UiSession, parameters: Parameters) -> Json:
     }
 
 
-def _scores(files: list[Path], selected: str) -> list[Json]:
+def _scores(files: list[Path], selected: str, language: str) -> list[Json]:
     """Return the latest score reports of one exam, newest first."""
     scores = []
     for file in reversed(files):
         with suppress(LabtoolError, OSError):  # `labtool exam scores` reports a damaged one
             if (row := score_history.describe(file))["exam"] != selected:
                 continue
-            scores.append(
-                {key: row[key] for key in ("ended", "per_cent", "passed", "missing")}
-                | {
-                    "output": file.read_text("utf-8", "replace"),
-                    "report": file.with_suffix(".html").read_text("utf-8", "replace"),
-                }
-            )
+            scores.append(_report(file, row, language))
     return scores[:_MAX_REPORTS]
+
+
+def _report(file: Path, row: Json, language: str) -> Json:
+    page = file.with_suffix(".html").read_text("utf-8", "replace")
+    return {key: row[key] for key in ("exam", "ended", "per_cent", "passed", "missing")} | {
+        "output": file.read_text("utf-8", "replace"),
+        "report": score.in_language(page, language),
+    }
+
+
+def _class_score(session: UiSession, language: str) -> Json | None:
+    """Return the student's latest report of a class exam, whichever exam the page has selected.
+
+    While the score is withheld, the result only shows whether they have finished.
+    """
+    withheld = set(map(exam.task_id, session.exam_tasks))
+    for file in reversed(score_history.files(session.topology.name)):
+        with suppress(LabtoolError, OSError):  # `labtool exam scores` reports a damaged one
+            report = results.read([file])[0]
+            if not report.supervised:
+                continue
+            if not withheld:
+                return _report(file, score_history.describe(file), language)
+            tasks = {current_id(task.scenario) for task in report.all_tasks}
+            return {"finished": tasks == withheld}
+    return None
 
 
 def state(session: UiSession, parameters: Parameters) -> Json:
@@ -141,11 +167,14 @@ def state(session: UiSession, parameters: Parameters) -> Json:
         task["domains"] = attempt.scenario.domains(selected if is_chosen else "")
         if running_exam and not running_exam.began:  # work on it would not be graded
             task["ready"] = False
+    shows_score = session.in_class and not running_exam
     return {
         "task": task,
         "exam": exam.overview(running_exam, language) if running_exam else None,
         "course": courses.running(session, language),
         "class_exam": bool(session.exam_tasks),
+        "class_score": _class_score(session, language) if shows_score else None,
+        "in_class": session.in_class,
         "busy": operations.lock_holder(lab) is not None,
     }
 
@@ -164,11 +193,40 @@ def _task(session: UiSession, attempt: Attempt, language: str, *, in_exam: bool)
         "namespace": attempt.namespace if scenario.prepare else "",
         "keeps": scenario.keeps,
         "challenge": scenario.challenge,
+        "rolls_back": scenario.challenge or scenario.rolls_back,
     }
     if in_exam:
         return task | {"note": "" if scenario.isolated else phrases.say("cluster-wide", language)}
+    solution = ""
+    if _output(session, attempt, "solve"):
+        solution = solution_text.describe(scenario, 1, language, attempt.namespace).plain
     return task | {
+        "checked": _checked(session, attempt, language),
+        "solution": solution,
+        "hint_fails": history.next_hint_fails(attempt),
         "hints": [hint.in_language(language) for hint in scenario.hints[: attempt.hints]],
         "hint_count": len(scenario.hints),
         "explanation": scenario.explanation.in_language(language) if attempt.solved else "",
     }
+
+
+def _output(session: UiSession, attempt: Attempt, action: str) -> str:
+    """Return the output of the page's latest command of a kind, unless it predates the attempt."""
+    if (job := session.jobs.by_action.get(("practice", action))) is None:
+        return ""
+    result = job.as_dict()
+    is_current = result["seconds"] <= round(attempts.seconds_since(attempt.began))
+    return str(result["output"]) if is_current else ""
+
+
+def _checked(session: UiSession, attempt: Attempt, language: str) -> Json | None:
+    """Return the results of the latest check in the page's language, which may have changed."""
+    if not (output := _output(session, attempt, "check")):
+        return None
+    result: Json = json.loads(output)
+    # The last result, for the protected objects, has no points and is translated by the page.
+    for outcome, check in zip(result["checks"], attempt.scenario.checks, strict=False):
+        if outcome["points"]:
+            outcome["claim"] = check.claim.in_language(language)
+            outcome["advice"] = check.advice.in_language(language)
+    return result

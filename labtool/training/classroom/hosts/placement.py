@@ -11,7 +11,7 @@ from typing import Annotated, Any
 from pydantic import BaseModel, Field
 
 from labtool.console import Console, counted
-from labtool.errors import PreflightError, UsageError
+from labtool.errors import LabtoolError, PreflightError, UsageError
 from labtool.training.classroom import blueprint, capacity, labs, record
 from labtool.training.classroom.hosts import mirror, preparation, remote, share, ssh
 from labtool.training.classroom.record import Classroom, Student
@@ -110,6 +110,7 @@ def create(
     The caller must hold the class's lock.
     """
     name = planned.name
+    _grade_before_move(planned, console)
     record.update(name, partial(_with_plan, planned))
     classroom = remote.sync(name, console)
     missing = labs.without_lab(classroom)
@@ -128,6 +129,20 @@ def create(
     if lost:
         raise remote.lost_error(name, lost)
     return record.read(name)
+
+
+def _grade_before_move(planned: Classroom, console: Console) -> None:
+    """Grade the exams of the students who move, if their labs are running."""
+    stored = record.read(planned.name)
+    new_hosts = {student.lab: student.host for student in planned.students}
+    examined = [s for s in stored.students if mirror.state(stored.name, s.lab).exam]
+    moving = [s for s in examined if new_hosts.get(s.lab, s.host) != s.host and not s.stopped]
+    if reachable := [student for student in moving if not remote.lost(stored, [student])]:
+        arguments = ["class", "exam", "end", stored.name, "--yes", "--accept-zero", "--student"]
+        try:
+            remote.run(stored, "Grade the exam", arguments, reachable, console)
+        except LabtoolError as error:  # a broken host is the usual reason for a move
+            console.warn(f"the latest work in the exam could not be graded: {error.cause}")
 
 
 def _with_plan(planned: Classroom, stored: Classroom) -> Classroom:

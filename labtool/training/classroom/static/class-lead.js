@@ -1,12 +1,10 @@
 // The trainer's controls: one task or one exam for everyone, and the exam's scores.
 import { get, post } from "./api.js";
 import { badge, button, failure, fill, h, option, saveFile, spinner } from "./dom.js";
+import { attempt, jobFailure } from "./errors.js";
 import { t } from "./i18n.js";
 
 const ORIGINS = { course: () => t("Course"), lessons: () => t("Lessons"), scenarios: () => t("Scenarios") };
-
-/** Returns the error of a command that has failed. */
-export const jobError = (job) => Boolean(job?.exit_code) && failure(job.log.slice(Math.max(job.log.findIndex((line) => line.startsWith("error:")), 0)).join("\n"));
 
 /** Returns the element, and update(progress). The inputs keep their values during an update. */
 export function leadPanel(refresh) {
@@ -15,16 +13,20 @@ export function leadPanel(refresh) {
   const certification = h("select", { ariaLabel: t("Exam") }, ["cka", "ckad", "cks"].map((id) => option(id, id.toUpperCase())));
   const count = h("input", { type: "number", min: 1, max: 40, value: 8, required: true });
   const [controls, status, problem] = [h("fieldset.row.wrap"), h("div"), h("div")];
-  const attempt = (action) => action().then(() => fill(problem), (error) => fill(problem, failure(error)));
-  const run = (question, path, values) => confirm(question) && attempt(() => post(path, values).then(refresh));
+  const send = (path, values) => attempt(problem, () => post(path, values).then(refresh));
+  const run = (question, path, values) => confirm(question) && send(path, values);
   let drawn;
 
-  const loadTasks = () =>
-    attempt(async () => {
+  async function loadTasks() {
+    try {
       const groups = Object.entries(await get("tasks")).filter(([, tasks]) => tasks.length);
       fill(task, groups.map(([origin, tasks]) => h("optgroup", { label: ORIGINS[origin]() }, tasks.map(({ id, title }) => option(id, title.replaceAll("`", ""))))));
-    });
-  const question = () => (task.value.startsWith("by-hand/") ? t("Start this lesson? Students who have not just completed the previous one lose their own cluster.") : t("Start this task? Other open tasks are reset."));
+      fill(problem);
+    } catch (error) {
+      fill(problem, failure(error));
+    }
+  }
+  const question = () => (task.value.startsWith("by-hand/") ? t("Start this lesson? Students who have not just completed the previous one lose their own cluster.") : t("Start this task? Other open tasks are reset, and practice exams end."));
   const assign = () => task.value && run(question(), "assign", { task: task.value, lab: who.value });
   const startExam = (values) => run(t("Start the exam? Open tasks are reset."), "exam-start", values);
 
@@ -35,7 +37,7 @@ export function leadPanel(refresh) {
       h("div.grow", h("strong", h("bdi", student), ": ", t("not graded")), h("small", problem)),
       state === "not graded" && [
         // If the host has just returned, the student is working again.
-        students.find((row) => row.lab === lab).state !== "unreachable" && button(t("Grade again"), () => attempt(() => post("exam-end", { lab }).then(refresh)), "small"),
+        students.find((row) => row.lab === lab).state !== "unreachable" && button(t("Grade again"), () => send("exam-end", { lab }), "small"),
         button(t("Accept zero"), () => run(t("Give no points for the checks that cannot run?"), "exam-end", { lab, accept: "zero" }), "small"),
       ],
     );
@@ -44,7 +46,7 @@ export function leadPanel(refresh) {
     controls.disabled = ungraded.disabled = Boolean(job?.running);
     fill(ungraded, exam?.scores.filter(({ state, problem }) => problem || state === "not graded").map((score) => ungradedRow(score, students)));
     const warnings = job?.log.filter((line) => line.startsWith("warning:")).map((line) => h("div.notice.warn", line));
-    fill(status, job?.running ? h("div.row", { role: "status" }, spinner(), h("small", job.log.at(-1) ?? t("Loading…"))) : jobError(job) || warnings);
+    fill(status, job?.running ? h("div.row", { role: "status" }, spinner(), h("small", job.log.at(-1) ?? t("Loading…"))) : jobFailure(job) || warnings);
     const waiting = exam?.open && exam.scores.some(({ state }) => state === "not started");
     const key = JSON.stringify([exam?.open, waiting, students.map(({ lab }) => lab)]);
     if (key === drawn) return;
@@ -72,12 +74,12 @@ export function leadPanel(refresh) {
 let scoresShown = false;
 
 /** The scores are folded at first, because the page may be projected. */
-export function examResults(name, exam, onerror) {
+export function examResults(name, exam, problem, retakeButton) {
   const states = { "not started": t("not started"), "in progress": t("in progress"), "not graded": t("not graded"), unreadable: t("unreadable") };
-  const item = ({ student, state, per_cent, passed }) =>
-    h("div.row.item", h("bdi.grow", student), per_cent === null ? badge(states[state]) : badge(`${per_cent}%`, passed ? "good" : "bad"));
+  const result = ({ state, per_cent, passed }) => (per_cent === null ? badge(states[state]) : badge(`${per_cent}%`, passed ? "good" : "bad"));
+  const item = (score) => h("div.row.item", h("bdi.grow", score.student), result(score), !exam.open && score.state === "finished" && retakeButton(score));
   const finished = exam.scores.filter(({ state }) => state === "finished").length;
-  const save = () => get("csv").then(({ text }) => saveFile(`${name}-exam-${exam.number}.csv`, text), onerror);
+  const save = () => attempt(problem, async () => saveFile(`${name}-exam-${exam.number}.csv`, (await get("csv")).text));
   return h(
     "section.exam",
     h("h3", `${t("Exam")} ${exam.number}: ${exam.exam.toUpperCase()}`),

@@ -1,10 +1,10 @@
 // The trainer's page: every student's progress, and the actions for each lab.
 import { get, post, repeat, takeToken } from "./api.js";
-import { examResults, jobError, leadPanel } from "./class-lead.js";
-import { badge, button, failure, fill, h, segmented, spinner, withCode } from "./dom.js";
+import { examResults, leadPanel } from "./class-lead.js";
+import { badge, button, failure, fill, h, restoreTheme, segmented, spinner, themeButton, withCode } from "./dom.js";
+import { attempt, jobErrorText } from "./errors.js";
 import { language, setLanguage, t } from "./i18n.js";
 
-const root = document.documentElement;
 const banner = document.getElementById("offline");
 const table = h("div.card.students");
 const side = h("aside.card.tasks");
@@ -36,20 +36,22 @@ function labState({ state, job }) {
   return badge(text, tone);
 }
 
-function failingCheck({ check, detail, times, stuck }) {
-  const label = stuck ? t("Stuck on") : t("Failing");
+function failingCheck({ check, detail, times, stuck }, label = stuck ? t("Stuck on") : t("Failing")) {
   return h(stuck ? "div.notice.warn" : "div.notice", h("strong", label), ": ", withCode(t(check)), facts(t("failed checks: {times}", { times }), detail));
 }
 
-function currentTask({ current, problem, job, state }) {
+function currentTask(row, hasFinishedExam) {
+  const { current, problem, job, state } = row;
   if (job?.running) return h("small", job.log.at(-1));
-  if (job?.exit_code && state !== "running") return jobError(job);
+  if (job?.exit_code && state !== "running") return failure(jobErrorText(job));
   if (problem) return failure(problem);
+  if (!current && hasFinishedExam) return h("div.row.wrap", badge(t("Exam finished")), retakeButton(row));
   if (!current) return h("span.muted", t("No open task"));
   const position = { exam: t("exam task {step} of {steps}", current), course: current.steps > 0 && t("{step} of {steps} checks passed", current) }[current.kind];
   return [
     h("div", withCode(current.title), " ", current.solved && badge(t("Solved"), "good")),
     facts(minutes(current.seconds), position, hints(current.hints)),
+    current.skipped.map((check) => failingCheck(check, t("Skipped while stuck on"))),
     current.failing && failingCheck(current.failing),
   ];
 }
@@ -64,8 +66,8 @@ function solvedTasks({ lab, solved }, total) {
   return h("details", { open: expanded.has(lab), ontoggle }, summary, solved.map(item));
 }
 
-function action(label, row, run, disabled) {
-  const onclick = () => run(row).then(() => fill(problem), (error) => fill(problem, failure(error)));
+function action(label, row, run, { disabled = false, question } = {}) {
+  const onclick = () => (!question || confirm(question)) && attempt(problem, () => run(row));
   const element = button(label, onclick, "small", { disabled, ariaLabel: `${label}: ${row.student}` });
   element.dataset.id = `${label} ${row.lab}`;
   return element;
@@ -74,26 +76,30 @@ function action(label, row, run, disabled) {
 // Without noopener, the student's page would start with a copy of the trainer's token.
 const openLab = async ({ lab }) => open((await get("link", { lab })).path, "_blank", "noopener,noreferrer");
 
-async function resetLab(row) {
-  const warning = row.current?.kind === "exam" ? t("Their exam ends, and its open task earns no points.") : "";
-  if (!confirm(`${t("Replace the lab of {student} with a new one? Solved tasks are kept.", row)} ${warning}`)) return;
-  await post("reset", { lab: row.lab });
-  await refresh();
+const command = (path) => ({ lab }) => post(path, { lab }).then(refresh);
+
+function resetButton(row) {
+  const exam = row.current?.kind === "exam" ? t("Their exam is graded and ends.") : "";
+  const question = `${t("Replace the lab of {student} with a new one? Solved tasks are kept.", row)} ${exam}`;
+  return action(t("Reset"), row, command("reset"), { question, disabled: Boolean(row.job?.running) || row.state === "unreachable" });
 }
 
-const startLab = ({ lab }) => post("start", { lab }).then(refresh);
+function retakeButton(row) {
+  const question = t("Let {student} take the exam again? The new result replaces their score.", row);
+  return action(t("Retake"), row, command("exam-start"), { question });
+}
 
-function studentRow(row, total) {
-  const busy = Boolean(row.job?.running);
-  const open = row.state === "stopped" ? action(t("Start"), row, startLab, busy) : action(t("Open"), row, openLab, false);
+function studentRow(row, total, exam) {
+  const hasFinishedExam = exam?.open && exam.scores.some(({ lab, state }) => lab === row.lab && state === "finished");
+  const open = row.state === "stopped" ? action(t("Start"), row, command("start"), { disabled: Boolean(row.job?.running) }) : action(t("Open"), row, openLab);
   const presence = row.online ? t("online") : t("offline");
   return h(
     "tr",
     h("th", { scope: "row" }, h("div.row", h(row.online ? "span.dot.good" : "span.dot"), h("bdi", row.student)), facts(row.lab, row.host, presence)),
     h("td", labState(row)),
-    h("td.current", currentTask(row)),
+    h("td.current", currentTask(row, hasFinishedExam)),
     h("td.solved", solvedTasks(row, total)),
-    h("td", h("div.row", open, action(t("Reset"), row, resetLab, busy || row.state === "unreachable"))),
+    h("td", h("div.row", open, resetButton(row))),
   );
 }
 
@@ -117,19 +123,15 @@ function render({ name, students, tasks, exam, job }) {
     stuck > 0 && badge(t("stuck: {stuck}", { stuck }), "warn"),
     h("span.grow"),
     segmented({ en: "EN", ru: "RU" }, language, (code) => setLanguage((localStorage.language = code)).then(refresh)),
-    button("", toggleTheme, "quiet.theme", { ariaLabel: t("Switch theme"), title: t("Switch theme") }),
+    themeButton(),
   );
   const titles = [t("Student"), t("Lab"), t("Open task"), t("Solved"), ""];
   const head = h("thead", h("tr", titles.map((title) => h("th", { scope: "col" }, title))));
-  fill(table, h("table", head, h("tbody", students.map((row) => studentRow(row, tasks.length)))));
+  fill(table, h("table", head, h("tbody", students.map((row) => studentRow(row, tasks.length, exam)))));
   const items = tasks.length ? tasks.map((task) => taskItem(task, students.length)) : h("p.muted", t("Tasks appear here when a student starts one."));
-  fill(side, exam && examResults(name, exam, (error) => fill(problem, failure(error))), h("h3", t("Tasks")), items);
+  fill(side, exam && examResults(name, exam, problem, retakeButton), h("h3", t("Tasks")), items);
   fill(boundary, t("Container nodes are not a security boundary: a student can become root on their host and reach its other labs."));
   if (!table.isConnected) fill(document.querySelector("main"), h("div.view", h("div.column.grow", leadSlot, problem, table, boundary), side));
-}
-
-function toggleTheme() {
-  localStorage.theme = root.dataset.theme = root.dataset.theme === "dark" ? "light" : "dark";
 }
 
 async function refresh() {
@@ -148,6 +150,6 @@ async function refresh() {
 }
 
 addEventListener("hashchange", takeToken);
-root.dataset.theme = localStorage.theme ?? (matchMedia("(prefers-color-scheme: dark)").matches ? "dark" : "light");
+restoreTheme();
 takeToken();
 repeat(refresh, 3000);

@@ -23,7 +23,7 @@ export function practiceView(lab, signal) {
   const terminals = terminalPanel(lab);
   const workspace = h("div.column.grow", terminals.element);
   let finished = {};
-  let drawn, deadline, scenarios, player, diagram, preparing, withheld;
+  let drawn, deadline, scenarios, player, diagram, preparing, withheld, inClass;
 
   const job = jobRunner("practice", signal, async (latest) => {
     if (latest.running) content.parentElement.scrollTop = 0;
@@ -34,8 +34,9 @@ export function practiceView(lab, signal) {
 
   async function update(latest) {
     try {
-      const { task, exam, course, busy, class_exam } = await get("practice/state", { exam: selectedExam() });
+      const { task, exam, course, busy, class_exam, class_score, in_class } = await get("practice/state", { exam: selectedExam() });
       if (signal.aborted) return;
+      inClass = in_class;
       // Another process, such as the trainer's, is setting up or resetting the task.
       preparing = busy && (task ? !task.ready : course && !course.began);
       if (preparing) {
@@ -54,7 +55,7 @@ export function practiceView(lab, signal) {
       showDiagram(course);
       if (course) return showCourse(course);
       if (task?.id !== lastTask) {
-        // The previous results belong to another task.
+        // The previous score belongs to another task.
         finished = {};
         if (lab.nodes.includes(task?.node)) terminals.show(task.node);
       }
@@ -62,13 +63,17 @@ export function practiceView(lab, signal) {
       finished = latest ?? finished;
       deadline = exam && Date.now() + exam.seconds_left * 1000;
       tick();
-      const key = JSON.stringify([task, exam?.tasks, exam?.ungraded, exam?.ended, class_exam, finished]);
+      const key = JSON.stringify([task, exam?.tasks, exam?.ungraded, exam?.ended, exam?.graded, class_exam, class_score, finished]);
       if (class_exam !== withheld) scenarios = null;
       withheld = class_exam;
-      if (key !== drawn) fill(content, page(task, exam));
+      if (key !== drawn) fill(content, page(task, exam, class_score));
       drawn = key;
     } catch (error) {
-      if (error.offline) return dispatchEvent(new Event("labchange"));
+      if (error.offline) {
+        // The clocks of a class pause while its lab or its server is down.
+        if (inClass) deadline = null;
+        return dispatchEvent(new Event("labchange"));
+      }
       drawn = null;
       fill(content, failure(error));
     }
@@ -104,11 +109,13 @@ export function practiceView(lab, signal) {
     return [courseList(job.run, builtIn), builtIn];
   }
 
-  function page(task, exam) {
-    const notice = withheld && h("div.notice", t("Scores and explanations appear when the trainer ends the exam."));
-    if (!task && !exam) return [notice, score(finished), (scenarios ??= lists())];
+  function page(task, exam, classScore) {
+    if (!task && !exam) {
+      const result = withheld ? withheldScore(classScore) : score(finished) || (classScore && releasedScore(classScore));
+      return [result, (scenarios ??= lists())];
+    }
     scenarios = null;
-    return exam ? examPage(exam, task, clock, finished, job.run) : scenarioPage(task, finished, job.run);
+    return exam ? examPage(exam, task, clock, finished, job.run) : scenarioPage(task, job.run);
   }
 
   function tick() {
@@ -119,6 +126,7 @@ export function practiceView(lab, signal) {
   }
 
   repeat(() => content.disabled || update(), 10000, signal);
+  repeat(() => inClass && deadline && !content.disabled && update(), 3000, signal);
   repeat(() => preparing && !content.disabled && update(), 2000, signal);
   repeat(() => content.disabled || tick(), 1000, signal);
   return h("div.view.practice", h("div.card.stack.task", job.element, content), workspace);
@@ -156,29 +164,43 @@ function description(task) {
   ];
 }
 
-function scenarioPage(task, { action, output }, run) {
-  const mayDiscard = () => !task.challenge || confirm(t("End the scenario and restore the lab to its state before the start? Your changes will be lost."));
+function withheldScore(classScore) {
+  const finished = classScore?.finished && h("h3", t("You have finished the exam."));
+  return h("div.notice", finished, t("Scores and explanations appear when the trainer ends the exam."));
+}
+
+function releasedScore(result) {
+  const body = h("div.stack");
+  const summary = h("summary", t("Your score in the class's exam"), ` (${result.exam.toUpperCase()}) `, badge(`${result.per_cent}%`, result.passed ? "good" : "bad"));
+  return h("details.notice.fold.class-score", { ontoggle: ({ target }) => fill(body, target.open && score(result)) }, summary, body);
+}
+
+function scenarioPage(task, run) {
+  const mayDiscard = () => !task.rolls_back || confirm(t("End the scenario and restore the lab to its state before the start? Your changes will be lost."));
   const reset = button(task.explanation ? t("Finish") : t("Reset"), () => mayDiscard() && run("reset"));
   if (!task.ready) return [h("h2", withCode(task.title)), h("p", t("The setup has not finished. If it was interrupted, reset the task.")), reset];
   const more = task.hints.length < task.hint_count;
-  const help = more ? button(t("Hint"), () => run("hint")) : button(t("Show solution"), () => run("solve"));
+  const hintCost = () => t("The next hint names a cause. If you take it, the challenge counts as failed.");
+  const help = more ? button(t("Hint"), () => (!task.hint_fails || confirm(hintCost())) && run("hint")) : button(t("Show solution"), () => run("solve"));
+  const retry = button(t("Start over"), () => confirm(t("Start the task over? Your work on it will be lost.")) && run("retry"));
   return [
     description(task),
-    h("div.row", button(t("Check"), () => run("check"), "primary"), help, h("span.grow"), reset),
-    action === "check" && output && checks(JSON.parse(output), task),
+    h("div.row.wrap", button(t("Check"), () => run("check"), "primary"), help, h("span.grow"), retry, reset),
+    task.hint_fails && h("div.notice.warn", hintCost()),
+    task.checked && checks(task.checked),
     task.explanation && h("div.notice.good", h("h3", t("Solved")), explanation(task.explanation)),
-    action === "solve" && output && (task.challenge ? h("div.notice", explanation(output)) : h("pre.code", output)),
+    task.solution && (task.challenge ? h("div.notice.solution", explanation(task.solution)) : h("pre.code.solution", task.solution)),
     task.hints.map((hint, index) => h("div.notice", h("h3", `${t("Hint")} ${index + 1} / ${task.hint_count}`), prose(hint))),
   ];
 }
 
-function checks(result, task) {
+function checks(result) {
   const item = ({ claim, state, found, advice }) => {
     const [mark, tone] = { right: ["✓", "good"], "not yet": ["✗", "bad"] }[state] ?? ["?", "warn"];
     return h("div.row.item", badge(mark, tone), h("div.grow", withCode(t(claim)), h("small", found), state === "not yet" && advice && h("small", t("Inspect"), ": ", withCode(advice))));
   };
   const more = result.checks.reduce((sum, { points }) => sum + points, 0) < result.points && h("small", t("The remaining checks run once these pass."));
-  return result.scenario === task.id && h("section.checks", h("h3", t("Points: {reached} of {points}", result)), result.checks.map(item), more);
+  return h("section.checks", h("h3", t("Points: {reached} of {points}", result)), result.checks.map(item), more);
 }
 
 /** In a class, only the trainer can grade an exam that has ended. */
@@ -194,6 +216,9 @@ function ungraded(exam, action, run) {
 }
 
 function examPage(exam, task, clock, { action }, run) {
+  if (exam.graded && !exam.supervised) {
+    return h("div.notice.stack", h("p", t("Time is up. Your work was graded at that moment.")), button(t("Show score"), () => run("exam-end"), "primary"));
+  }
   if (exam.ended) return ungraded(exam, "exam-end", run);
   const { flagged } = exam.tasks[exam.current - 1];
   const leave = (...command) => (!task?.note || confirm(task.note)) && run(...command);

@@ -192,7 +192,9 @@ def test_class_for_a_course_asks_first_and_shows_its_progress_by_student(run, ho
     attempts.begin(attempts.Attempt("k8s-1", "save", began=time.time(), passed=("1",)), scenario)
     progress.record(scenario.id, 60, 0, "k8s-2")
     status = json.loads(run("status", "--json").out)
-    assert status["tasks"] == [{"id": "course/first", "title": "First", "solved": 1, "working": 1}]
+    assert status["tasks"] == [
+        {"id": "course/first", "title": "First", "solved": 1, "working": 1, "assigned": False}
+    ]
     assert "First (0 min, 1 of 2 checks passed)" in run("status").out
 
 

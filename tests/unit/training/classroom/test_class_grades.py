@@ -65,7 +65,7 @@ def test_accepted_zero_keeps_the_points_of_graded_tasks(world):
     world.run(f"exam next {LAB}")
     world.outages[LAB] = 1
     assert world.run(f"{END} --accept-zero") == 0
-    assert list(results()[LAB].points.values()) == [2, 0]
+    assert list(results()[LAB].points.values()) == [2, 0, 0]
     assert "could not check: the API server" in score_history.files(LAB)[0].read_text()
 
 
@@ -128,11 +128,13 @@ def test_final_result_survives_a_load_and_a_practice_exam_with_its_seed(world):
     assert results() == final
 
 
-def test_load_during_an_exam_warns_and_gives_no_new_clock(world, capsys):
+def test_load_during_an_exam_grades_the_open_task_and_gives_no_new_clock(world):
     world.save()
     world.start()
+    world.solve()
+    world.sleep(600)
     world.load()
-    assert "ungraded work earns no points" in " ".join(capsys.readouterr().err.split())
+    assert (results()[LAB].per_cent, results()[LAB].minutes) == (33, 10)
     world.start()
     assert exam.current(LAB) is None
 
@@ -282,12 +284,13 @@ def test_ending_an_exam_that_failed_to_start_gives_no_class_score(world):
     assert results()[LAB].state == "in progress"
 
 
-def test_new_attempt_names_the_score_that_it_replaces(world):
+def test_retake_asks_before_it_replaces_a_score(world):
     world.start()
     world.solve()
     world.run(END)
-    assert world.run(f"class exam start --student={LAB}") == 0
-    assert "replaces the score of Student 1 (33%)" in world.output
+    assert world.run(f"class exam start --student={LAB}") == 2
+    assert "Replace the score of Student 1 (33%)" in world.output
+    assert record.read("k8s").open_exam is None
 
 
 def test_ungradable_practice_exam_names_the_command_that_unblocks_the_class_exam(world):

@@ -75,15 +75,25 @@ def test_student_token_reaches_neither_the_trainers_page_nor_the_class_file(ask,
 
 
 def test_trainers_page_shows_progress_and_presence_but_no_tokens(ask, tokens):
-    trainer, first, second = tokens
+    trainer, first, _ = tokens
     progress.record("service-refuses", 90, 1, "k8s-1")
     ask(first, "api/lab")
     response = ask(trainer, "api/progress")
     rows = response.json()["students"]
     assert [(row["online"], len(row["solved"])) for row in rows] == [(True, 1), (False, 0)]
     assert not [token for token in tokens if token in response.text]
-    assert ask(trainer, "api/link?lab=k8s-2").json()["path"].endswith(f"#token={second}")
     assert ask(trainer, "api/reset?lab=--help", verb="POST").status_code == 400
+
+
+def test_trainer_opens_a_lab_without_its_link_and_the_student_stays_offline(ask, tokens, run):
+    trainer, _, second = tokens
+    visit = ask(trainer, "api/link?lab=k8s-2").json()["path"].partition("#token=")[2]
+    assert visit not in tokens
+    assert ask(visit, "api/lab").json()["name"] == "k8s-2"
+    assert not [row for row in ask(trainer, "api/progress").json()["students"] if row["online"]]
+    record.update_fields("k8s", origin=ask.origin)
+    run("links", "--replace-trainer")
+    assert [ask(token, "api/lab").status_code for token in (visit, second)] == [403, 200]
 
 
 def test_class_server_follows_resets_new_students_and_deletion(ask, tokens, run):

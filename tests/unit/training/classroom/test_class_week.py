@@ -17,7 +17,6 @@ from labtool import paths
 from labtool.cli.commands import _class_serve
 from labtool.console import Console
 from labtool.errors import LabtoolError, UsageError, WaitTimeoutError
-from labtool.model.state import operations
 from labtool.operations import lifecycle
 from labtool.preflight.findings import Level
 from labtool.training.classroom import (
@@ -151,7 +150,6 @@ def power(monkeypatch):
     monkeypatch.setattr(lifecycle, "stop", lambda topology, *_: calls.append(topology.name))
     monkeypatch.setattr(lifecycle, "start", start)
     monkeypatch.setattr(exam.Examiner, "record_progress", lambda _: None)
-    monkeypatch.setattr(class_power, "_on_nodes", lambda *_: None)
     monkeypatch.setattr(class_power, "_wait_for_api", lambda _: None)
     monkeypatch.setattr(capacity, "restore_limits", lambda labs, _: calls.append(len(labs)))
     return calls
@@ -162,18 +160,21 @@ def test_clocks_pause_while_the_class_is_stopped(run, named, power, monkeypatch)
     attempts.Attempt(SCENARIO, "shop", began=now - 60).save("k8s-2")
     exam.save("k8s-2", exam.Exam(1, 5, (SCENARIO,), began=now - 60))
     failed_check.record("k8s-2", str, "")
-    attempts.Attempt(str(paths.asset("scenarios") / "node-not-ready"), "shop").save("k8s-3")
-    warnings = run("stop").err
-    assert "node-not-ready may not survive the restart" in warnings
-    assert "service-refuses may not" not in warnings
-    operations.finish("k8s-3", operations.OperationKind.SCENARIO)
+    attempts.Attempt(SCENARIO, "shop", began=now - 60).save("k8s-3")
+    failed_check.record("k8s-3", str, "")
+    run("stop")
     assert {row["state"] for row in students(run)} == {"stopped"}
     assert "labtool class start k8s" in run("assign", "tour/1", code=2).err
     monkeypatch.setattr(time, "time", lambda: now + 20_000)
     run("stop", "--student=Boris")
+    in_exam, in_scenario = (row["current"] for row in students(run)[1:])
+    assert 60 <= in_exam["seconds"] < 90
+    assert 60 <= in_scenario["seconds"] < 90
+    assert not in_scenario["failing"]["stuck"]
+    assert exam.overview(exam.require("k8s-2"), "en")["seconds_left"] > 210
     monkeypatch.setattr(time, "time", lambda: now + 50_000)
     assert "warning: lab k8s-1 was not ready" in run("start").err
-    assert power[4:] == [3, ("k8s-1", True), ("k8s-2", False), ("k8s-3", True)]
+    assert power[4:] == [3, ("k8s-1", True), ("k8s-2", False), ("k8s-3", False)]
     assert {row["state"] for row in students(run)} == {"running"}
     assert 60 <= exam.current("k8s-2").seconds < 90
     assert attempts.current("k8s-2").began == exam.current("k8s-2").began
@@ -199,7 +200,7 @@ def test_class_assign_names_the_unsolved_work_that_it_would_reset(run, named, mo
     attempts.Attempt(other, "shop", began=1).save("k8s-1")
     attempts.Attempt(SCENARIO, "shop", began=1).save("k8s-2")
     attempts.Attempt(SCENARIO, "shop", began=1, solved=2).save("k8s-3")
-    assert "unsolved tasks of Boris?" in run("assign", "job-never-completes", code=2).err
+    assert "open tasks of Boris," in run("assign", "job-never-completes", code=2).err
     assert "does not support tour/quorum" in run("assign", "tour/quorum", "--yes", code=2).err
     assert "similar names" in run("assign", "job-never", code=2).err
     assert not started
@@ -289,7 +290,7 @@ def test_late_student_gets_the_same_exam_and_nobody_starts_twice(run, examined):
     assert "End the exam of Anna, Student 4?" in run("exam", "end", code=2).err
     assert run("exam", "end", "--yes").out.count("0%") == 3
     assert record.read("k8s").open_exam is None
-    run("exam", "start", "--student=Boris")
+    run("exam", "start", "--student=Boris", "--yes")
     assert exam_states(run) == ["finished", "in progress", "finished"]
     assert exam.current("k8s-2").tasks == first.tasks
 
@@ -325,7 +326,7 @@ def test_scores_are_those_of_the_selected_exam_only(run, examined):
     run("reset", "Anna", "--yes")
     run("exam", "end", "--yes")
     score_history.store(replace(own, seed=own.seed + 1), "k8s-1", "en")  # her own practice
-    assert [*scores.read(record.read("k8s")).scores[0].points.values()] == [1]
+    assert [*scores.read(record.read("k8s")).scores[0].points.values()] == [1, 0, 0]
     run("exam", "start", "--student=Student 4", f"--seed={own.seed + 2}")
     assert exam_states(run) == ["not started", "not started", "in progress"]
     assert exam_states(run, "--number=1") == ["finished", "finished", "not started"]
