@@ -77,8 +77,7 @@ class Lab:
                 next_step=f"use Lab.open({name!r}), or choose another name",
             )
         untrusted.show_host_paths(spec.model_dump(), "the configuration", console.warn)
-        spec, warnings = removed.omit(spec, spec.release)
-        for warning in warnings:
+        for warning in removed.require_supported(spec, spec.release):
             console.warn(warning)
         downloads.use(spec.downloads)
         with ExitStack() as on_failure:

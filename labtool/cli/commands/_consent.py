@@ -7,6 +7,7 @@ from collections.abc import Collection, Mapping
 from typing import Any
 
 from labtool.console import Console
+from labtool.errors import UsageError
 from labtool.model.state import lab
 
 
@@ -22,9 +23,16 @@ def _code(spec: Mapping[str, Any]) -> dict[str, str]:
     return {field: os.path.realpath(path) for field, path in paths.items() if path}
 
 
-def ask(console: Console, sources: Collection[str], *, yes: bool) -> None:
-    """Warn about sources of code, and ask on a terminal. Without one, the command continues."""
-    if sources:
-        names = ", ".join(map(repr, sources))
-        console.warn(f"this uses {names}, which can run commands as you on this host")
-        console.confirm("Do you trust the author?", yes=yes or not console.interactive)
+def ask(console: Console, sources: Collection[str], *, yes: bool, option: str = "--yes") -> None:
+    """Ask whether to trust sources of code. `option` gives consent in advance.
+
+    Raises:
+        UsageError: there is neither consent nor a terminal.
+    """
+    if not sources:
+        return
+    risk = f"this uses {', '.join(map(repr, sources))}, which can run commands as you on this host"
+    if not (yes or console.interactive):
+        raise UsageError(risk, next_step=f"if you trust the author: {console.command_line(option)}")
+    console.warn(risk)
+    console.confirm("Do you trust the author?", yes=yes)

@@ -99,13 +99,14 @@ Examples:
   labtool addon remove 3-master metrics storage""",
 )
 @click.argument("args", metavar="[LAB] NAME...", nargs=-1)
+@click.option("-y", "--yes", is_flag=True, help="Delete the registry's images without asking.")
 @click.pass_obj
-def remove_command(console: Console, args: tuple[str, ...]) -> None:
+def remove_command(console: Console, args: tuple[str, ...], *, yes: bool) -> None:
     """Remove add-ons: their objects, manifests and images."""
     topology, add_ons, rest = _parse_args(args, "labtool addon remove LAB metrics")
     _reject_unknown(name for name in rest if name not in topology.own_addons)
     names = {add_on.name for add_on in add_ons}
-    _change(console, topology, remove=names, remove_own=sorted({*rest}))
+    _change(console, topology, remove=names, remove_own=sorted({*rest}), yes=yes)
 
 
 def _parse_args(args: tuple[str, ...], usage: str) -> tuple[Topology, list[AddOn], list[str]]:

@@ -55,6 +55,7 @@ _FIELDS = (
     "proxy_mode",
     "node_names",
 )
+_LISTS = ("addons", "images", "unset")
 
 
 @click.command(
@@ -67,6 +68,7 @@ Examples:
   labtool create -f lab.yaml              from a file (docs/reference/lab-yaml.md)
   labtool create --config FILE            from a kind or kubeadm configuration
   labtool create --set ports=8080:30080   with a NodePort at 127.0.0.1:8080
+  labtool create --unset ports            remove the ports of an existing lab
   labtool create --blank                  nodes for kubeadm init (docs/learn/kubeadm.md)
   labtool create --stock                  the cluster that kubeadm creates by default
   labtool create --for ./course           for Killercoda scenarios (docs/teach/courses.md)
@@ -114,8 +116,7 @@ Examples:
 @click.option("--cni", help="CNI plugin: flannel (default), calico, cilium or none.")
 @click.option(
     "--addon", "--addons", "addons", multiple=True, metavar="NAME",
-    help="Enable an add-on (see labtool addon list) or the cka, ckad or cks set. "
-    "Removes unlisted add-ons.",
+    help="Enable an add-on (see labtool addon list) or the cka, ckad or cks set.",
 )  # fmt: skip
 @click.option(
     "--image", "images", multiple=True, metavar="NAME",
@@ -135,6 +136,10 @@ Examples:
 )
 @click.option("--source", help="Source of the binaries: auto (default), release or build.")
 @click.option("--set", "settings", multiple=True, metavar="K=V", help="Set a lab.yaml field.")
+@click.option(
+    "--unset", multiple=True, metavar="K",
+    help="Return a setting of an existing lab to its default, such as extra_args.apiserver.v.",
+)  # fmt: skip
 @click.option("--no-kubeconfig", is_flag=True, help="Do not modify your kubeconfig.")
 @click.option(
     "--nodes-only", "--machines-only", "nodes_only", cls=RenamedOption, is_flag=True,
@@ -147,7 +152,8 @@ def command(console: Console, /, *, no_kubeconfig: bool, nodes_only: bool, **opt
     """Create a lab, or update it to match the configuration.
 
     TOPOLOGY is 1-node or N-master[-M-worker][-K-etcd] (default: 3-master); control-plane is a
-    synonym of master. The command is idempotent and resumes after an interruption.
+    synonym of master. The command is idempotent and resumes after an interruption. An existing lab
+    keeps the settings and add-ons that you do not name.
     """
     if options["as_json"] and not options["dry_run"]:
         raise UsageError("--json requires --dry-run", next_step="labtool list --json")
@@ -236,20 +242,21 @@ def spec_from_options(options: Mapping[str, Any], console: Console | None = None
     if console:
         _warn_about_node_images(options["images"], console)
     if options.get("course"):
-        return _without_removed_settings(_spec_for_course(values, options, console), console)
+        return _require_supported(_spec_for_course(values, options, console), console)
     if options.get("no_pull"):
         raise UsageError("--no-pull requires --for", next_step="labtool create --for DIR --no-pull")
     if not (file := options["file"]):
-        return _without_removed_settings(lab_yaml.build(values), console)
+        return _require_supported(lab_yaml.build(values), console)
     routes = () if values.get("provider") == "ssh" else host_facts.routes()
     confirm = partial(_confirm_external, options, console)
     spec = lab_yaml.load(file, values, console, confirm=confirm, routes=routes)
     if console:
         show_host_paths(spec.model_dump(), "the configuration", console.warn)
         yes = bool(options["dry_run"] or options.get("yes"))  # a dry run does not run the code
-        _consent.ask(console, _unapproved_code(spec, options).values(), yes=yes)
+        code = _unapproved_code(spec, options).values()
+        _consent.ask(console, code, yes=yes, option="--allow-external")
         spec = _locked_file.check(spec, options, console)
-    return _without_removed_settings(spec, console)
+    return _require_supported(spec, console)
 
 
 def _warn_about_node_images(images: Iterable[str], console: Console) -> None:
@@ -270,7 +277,7 @@ def _field_values(options: Mapping[str, Any]) -> dict[str, Any]:
             ssh["inventory"] = str(ssh["inventory"].absolute())
         values.setdefault("ssh", {}).update(ssh)
         values.setdefault("provider", "ssh")
-    values |= {field: list(options[field]) for field in ("addons", "images") if options[field]}
+    values |= {field: list(options[field]) for field in _LISTS if options.get(field)}
     values |= {field: True for field in ("blank", "stock") if options[field]}
     if options.get("vm_roles"):
         _set_nested(values, ["vm", "roles"], ",".join(options["vm_roles"]))
@@ -306,8 +313,8 @@ def _confirm_external(
     return click.confirm("Apply them?", err=True)
 
 
-def _without_removed_settings(spec: LabSpec, console: Console | None) -> LabSpec:
-    """Omit what the lab's version has removed. An existing lab keeps its version by default."""
+def _require_supported(spec: LabSpec, console: Console | None) -> LabSpec:
+    """Reject what the lab's version has removed. An existing lab keeps its version by default."""
     version = spec.release
     for existing in lab.known():
         same_hosts = existing.over_ssh and existing.spec["ssh"]["inventory"] == spec.ssh.inventory
@@ -315,7 +322,7 @@ def _without_removed_settings(spec: LabSpec, console: Console | None) -> LabSpec
             running = existing.versions.kubernetes
             if "kubernetes" not in spec.model_fields_set or versions.is_later(running, version):
                 version = running
-    spec, warnings = removed.omit(spec, version)
+    warnings = removed.require_supported(spec, version)
     if console:
         for warning in warnings:
             console.warn(warning)
@@ -355,6 +362,8 @@ def _spec_for_course(
         images = lab_config.obtain_images(
             course, console, pull=not options.get("no_pull"), preloaded=stored[0] if stored else ()
         )
+    if not images:
+        return spec
     return spec.model_copy(update={"images": tuple(dict.fromkeys((*spec.images, *images)))})
 
 

@@ -82,18 +82,17 @@ class Cluster:
         kind_kubeadm.share_common_flags(result, self.nodes)
         kind_kubeadm.keep_etcd_probe_port(result)
         del result.values["topology"]
-        self._explain_removed_flags()
+        self._reject_removed_flags()
         result.report_unused()
 
-    def _explain_removed_flags(self) -> None:
-        """Report a skipped flag as removed if the lab's version does not have it anyway."""
+    def _reject_removed_flags(self) -> None:
+        """Reject the removed flags that the lab would skip, because they stop the real cluster."""
         requested = self.given.get("kubernetes", self.result.values.get("kubernetes"))
         release = versions.resolve(str(requested)) or versions.DEFAULT
         for source, name in self.result.skipped:
             section, _, flag = name.partition(" --")
-            version = removed.since(section, flag, release)
-            if version and flag not in removed.RENAMED:
-                self.result.skipped[source, name] = f"removed in {version}"
+            if problem := removed.flag_problem(section, flag, release):
+                self.result.reject(source, problem)
 
     # Documents
 

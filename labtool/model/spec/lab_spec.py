@@ -233,6 +233,12 @@ class LabSpec(Strict):
     )
     registries: Registries = Field({})
     proxy: Proxy = Proxy()
+    # Not stored with the lab, because it applies to one run of `create`.
+    unset: tuple[str, ...] = Field(
+        (),
+        exclude=True,
+        description="stored settings of an existing lab to return to their defaults, such as ports",
+    )
     # Not stored with the lab, because it does not affect the result.
     downloads: Downloads = Field(Downloads(), exclude=True)
     # Not stored either: it only describes the lab that the file was exported from.

@@ -39,6 +39,15 @@ def build(values: dict[str, Any], source: str = "command line") -> LabSpec:
     return _validated(values, source, {"base_dir": Path.cwd()}, {})
 
 
+def rebuild(values: dict[str, Any], source: str) -> LabSpec:
+    """Validate a combination of specs that were loaded before, and so have absolute paths.
+
+    Raises:
+        SpecError: lists every error, in field order.
+    """
+    return _validated(values, source, {host_access.ALLOW_MISSING: True}, {})
+
+
 def load(
     path: Path,
     overrides: dict[str, Any] | None = None,
@@ -152,7 +161,7 @@ def _from_translation(
     translation: Translation, overrides: dict[str, Any], source: str, console: Console | None
 ) -> LabSpec:
     """Validate translated values, and locate each error in the original file."""
-    values = merged(translation.values, overrides)
+    values = merged(_without_empty_sections(translation.values), overrides)
     # As in kind, paths are relative to the working directory, and missing directories are created.
     context = {"base_dir": Path.cwd(), host_access.ALLOW_MISSING: True}
     sources = translation.sources.items()
@@ -173,6 +182,17 @@ def _from_translation(
         for warning in translation.warnings.values():
             console.warn(f"{source}:{warning.replace(LAB_NAME, spec.lab_name)}")
     return spec
+
+
+def _without_empty_sections(values: dict[str, Any]) -> dict[str, Any]:
+    """Omit what a translation emptied, because an empty mapping clears an existing lab's."""
+    pruned = {
+        key: _without_empty_sections(value)
+        if isinstance(value, dict) and key != "kubelet_config"
+        else value
+        for key, value in values.items()
+    }
+    return {key: value for key, value in pruned.items() if value != {}}
 
 
 def _validated(  # noqa: PLR0913, PLR0917 - the last three describe the file

@@ -1,13 +1,15 @@
 """Finds the flags, APIs, feature gates and admission plugins that a Kubernetes version has removed.
 
-A component does not start with one of them, so a lab omits them. The data is in removed.tsv.
+A component does not start with one of them, so labtool rejects them. The data is in removed.tsv.
 """
 
 from __future__ import annotations
 
+from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
+from labtool.errors import UsageError
 from labtool.model.spec import known_names, settings, versions
 from labtool.model.spec.lab_spec import LabSpec
 
@@ -40,82 +42,68 @@ def _matches(name: str, pattern: str) -> bool:
     return name == pattern
 
 
-def omit(spec: LabSpec, kubernetes: str) -> tuple[LabSpec, list[str]]:
-    """Return the spec without the settings that a version rejects, and a warning for each.
+def require_supported(spec: LabSpec, kubernetes: str) -> list[str]:
+    """Reject the settings that a version no longer accepts.
 
-    Unknown gates and plugins also get a warning, but they stay in the spec.
+    Returns:
+        A warning for each gate or plugin that is unknown, and so may or may not exist.
+
+    Raises:
+        UsageError: lists each setting, and how to correct it.
     """
-    accepted = _Filter(kubernetes)
-    flags = {section: accepted.flags(section, values) for section, values in spec.extra_args}
-    flags["apiserver"] = accepted.list_items(flags["apiserver"])
-    nodes = {
-        name: node.model_copy(update={"kubelet_args": accepted.flags("kubelet", node.kubelet_args)})
-        for name, node in spec.nodes.items()
-    }
-    gates = accepted.names("feature_gates", "the feature gate ", spec.feature_gates)
-    if accepted.reasons:
-        extra_args = spec.extra_args.model_copy(update=flags)
-        changes = {"extra_args": extra_args, "nodes": nodes, "feature_gates": gates}
-        spec = spec.model_copy(update=changes)
-    warnings = [f"{name} {reason}" for name, reason in accepted.reasons.items()]
-    return spec, [*warnings, *known_names.warnings(spec, kubernetes)]
+    if rejected := problems(spec.model_dump(mode="json"), kubernetes):
+        raise UsageError(
+            f"Kubernetes {kubernetes} does not start with these settings; nothing was changed",
+            cause="\n".join(rejected),
+            next_step="correct the settings, and run the command again",
+        )
+    return list(known_names.warnings(spec, kubernetes))
 
 
-class _Filter:
-    """Returns the settings that a version accepts, and records why it changed the others."""
+def problems(spec: Mapping[str, Any], kubernetes: str) -> list[str]:
+    """Describe each setting of a stored spec that a version rejects, with its correction."""
+    extra_args = spec.get("extra_args", {})
+    node_flags = [("kubelet", node["kubelet_args"]) for node in spec.get("nodes", {}).values()]
+    lines = [
+        flag_problem(section, flag, kubernetes)
+        for section, flags in (*extra_args.items(), *node_flags)
+        for flag in flags
+    ]
+    lines += _list_item_problems(extra_args.get("apiserver", {}), kubernetes)
+    lines += _gate_problems(spec.get("feature_gates", {}), kubernetes)
+    return list(dict.fromkeys(filter(None, lines)))
 
-    def __init__(self, kubernetes: str) -> None:
-        self.kubernetes = kubernetes
-        self.reasons: dict[str, str] = {}
 
-    def flags(self, section: str, values: dict[str, Any]) -> dict[str, Any]:
-        return self.names(section, f"{section.replace('_', '-')} --", values)
+def flag_problem(section: str, flag: str, kubernetes: str) -> str:
+    """Return why a version rejects a flag, or "" if it does not."""
+    if not (version := since(section, flag, kubernetes)):
+        return ""
+    subject, new_name = f"{section.replace('_', '-')} --{flag}", RENAMED.get(flag)
+    if not new_name:
+        return f"{subject} was removed in {version}; remove it"
+    if new_name[0].isupper():  # only gates are capitalized
+        gate = f"became the etcd feature gate {new_name}"
+        return f"{subject} {gate}; remove it; {settings.ETCD_GATES}"
+    return f"{subject} was renamed; use --{new_name}"
 
-    def names(self, section: str, label: str, values: dict[str, Any]) -> dict[str, Any]:
-        """Filter by one section of removed.tsv. `label` precedes a name in its warning."""
-        kept = {}
-        for name, value in values.items():
-            removed_in = since(section, name, self.kubernetes)
-            locked_in = since("locked", f"{name}={str(value).lower()}", self.kubernetes)
-            if not removed_in and not locked_in:
-                kept[name] = value
-                continue
-            new_name = RENAMED.get(name, name)
-            if not removed_in:
-                state = "disabled" if value else "enabled"
-                reason = f"is locked since {locked_in}, so it stays {state}"
-            elif section == "etcd" and new_name[0].isupper():  # only gates are capitalized
-                reason = (
-                    f"became the etcd feature gate {new_name}, so the lab omits the flag; "
-                    f"{settings.ETCD_GATES}"
-                )
-            elif name in RENAMED and new_name not in values:
-                kept[new_name] = value
-                reason = f"was renamed, so the lab uses --{new_name}"
-            else:
-                reason = f"was removed in {removed_in}, so the lab omits it"
-            self.reasons[label + name] = reason
-        return kept
 
-    def list_items(self, flags: dict[str, Any]) -> dict[str, Any]:
-        """Filter the plugins and APIs in the API server's flags, and omit the emptied flags."""
-        filtered = dict(flags)
-        for flag, value in flags.items():
-            if flag.endswith("-admission-plugins"):
-                plugins = dict.fromkeys(value.split(","))
-                filtered[flag] = ",".join(self.names("admission", "the admission plugin ", plugins))
-        if "runtime-config" in flags:
-            filtered["runtime-config"] = self._apis(flags["runtime-config"])
-        return {flag: value for flag, value in filtered.items() if value}
+def _list_item_problems(flags: Mapping[str, Any], kubernetes: str) -> Iterator[str]:
+    """Check the plugins and APIs in the API server's flags."""
+    for flag in ("enable-admission-plugins", "disable-admission-plugins"):
+        for plugin in flags.get(flag, "").split(","):
+            if version := since("admission", plugin, kubernetes):
+                problem = f"the admission plugin {plugin} was removed in {version}"
+                yield f"{problem}; remove it from --{flag}"
+    for entry in flags.get("runtime-config", "").split(","):
+        key = entry.partition("=")[0]
+        if reason := known_names.missing_api(key, kubernetes):
+            yield f"the API {key} {reason}; remove it from --runtime-config"
 
-    def _apis(self, runtime_config: str) -> str:
-        kept = []
-        for entry in runtime_config.split(","):
-            key = entry.partition("=")[0]
-            if reason := known_names.missing_api(key, self.kubernetes):
-                self.reasons[f"the API {key}"] = (
-                    f"{reason}, so the lab omits it from --runtime-config"
-                )
-            else:
-                kept.append(entry)
-        return ",".join(kept)
+
+def _gate_problems(gates: Mapping[str, bool], kubernetes: str) -> Iterator[str]:
+    for name, enabled in gates.items():
+        if version := since("feature_gates", name, kubernetes):
+            yield f"the feature gate {name} was removed in {version}; remove it"
+        elif version := since("locked", f"{name}={str(enabled).lower()}", kubernetes):
+            state = "disabled" if enabled else "enabled"
+            yield f"the feature gate {name} is always {state} since {version}; remove it"

@@ -11,7 +11,7 @@ from pathlib import Path
 from labtool import parallel, paths
 from labtool.clients.kube import readiness
 from labtool.clients.kube.node_kubectl import kubectl
-from labtool.console import Console, Step
+from labtool.console import Console, Step, summarize
 from labtool.errors import LabtoolError, UsageError
 from labtool.model import render
 from labtool.model.plan.addons import ADD_ONS, REGISTRY, AddOn
@@ -42,7 +42,7 @@ _ALREADY_DELETED = re.compile(
 )
 
 
-def change(  # noqa: PLR0913 - the last two are for the user's own add-ons
+def change(  # noqa: PLR0913 - two are for the user's own add-ons
     topology: Topology,
     provider: Provider,
     console: Console,
@@ -51,6 +51,7 @@ def change(  # noqa: PLR0913 - the last two are for the user's own add-ons
     *,
     add_own: Collection[OwnAddOn] = (),
     remove_own: Collection[str] = (),
+    yes: bool = False,
 ) -> tuple[Topology, int]:
     """Install and remove add-ons, and leave the others as they are.
 
@@ -62,6 +63,7 @@ def change(  # noqa: PLR0913 - the last two are for the user's own add-ons
         remove: those to remove, if the lab has them or their installation was interrupted.
         add_own: the user's own add-ons to install or update. They may use the built-in ones.
         remove_own: the names of those to remove.
+        yes: delete the registry's images without asking.
 
     Returns:
         The updated lab, and the number of add-ons installed or removed.
@@ -79,10 +81,11 @@ def change(  # noqa: PLR0913 - the last two are for the user's own add-ons
         _require_supported(current, new)
         if removed or new or add_own or remove_own:
             require_running(current, provider, [node.name for node in current.cluster_nodes])
+            _confirm_deleted_images(current, provider, console, removed, yes=yes)
         for name in remove_own:
             current = own_addons.remove(current, provider, console, name)
         for add_on in removed:
-            _check_unused(current, provider, add_on, new)
+            _check_unused(current, provider, add_on)
         for add_on in removed:
             current = _remove(current, provider, console, add_on)
         if new:
@@ -266,14 +269,16 @@ def _deploy(topology: Topology, step: Step, skip_tags: Sequence[str] = ()) -> No
     Playbook("addons", state, skip_tags=skip_tags).start().follow(step.update)
 
 
-def _check_unused(
-    topology: Topology, provider: Provider, add_on: AddOn, new: Sequence[AddOn]
+def _confirm_deleted_images(
+    topology: Topology, provider: Provider, console: Console, removed: Sequence[AddOn], *, yes: bool
 ) -> None:
-    """Reject the removal of an add-on if it would delete or orphan the user's objects.
+    if REGISTRY in removed and (images := local_registry.repositories(topology, provider)):
+        question = f"Remove the registry, and delete its images ({summarize(images)})?"
+        console.confirm(question, yes=yes)
 
-    If other add-ons are being installed too, as with `create --addon`, the removal may be
-    unintended, so the error explains how to keep it.
-    """
+
+def _check_unused(topology: Topology, provider: Provider, add_on: AddOn) -> None:
+    """Reject the removal of an add-on if it would delete or orphan the user's objects."""
     if not add_on.used_by:
         return
     code, output = kubectl(topology, provider, "get", *add_on.used_by)
@@ -286,16 +291,10 @@ def _check_unused(
             next_step=f"labtool verify {topology.name}, then retry",
         )
     if output:
-        new_names = " ".join(addon.name for addon in new)
-        keep = (
-            f"to keep it: labtool addon add {topology.name} {new_names}. Otherwise, "
-            if new_names
-            else ""
-        )
         raise LabtoolError(
             f"add-on {add_on.name} is in use; removing it would delete or orphan these objects",
             cause=output[-2000:],
-            next_step=f"{keep}delete the listed objects, then labtool addon remove "
+            next_step="delete the listed objects, then labtool addon remove "
             f"{topology.name} {add_on.name}",
         )
 

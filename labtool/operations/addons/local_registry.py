@@ -77,6 +77,20 @@ def configure_nodes(topology: Topology, step: Step) -> None:
     Playbook("containerd", lab.state(topology)).start().follow(step.update)
 
 
+def repositories(topology: Topology, provider: Provider) -> list[str]:
+    """Return the names of the pushed images. They are read from disk, as the pod may be down.
+
+    Raises:
+        LabtoolError: the node's files could not be read.
+    """
+    root = f"{_DIRECTORY}/docker/registry/v2/repositories"
+    script = f"[ ! -d {root} ] || find {root} -type d -name _manifests -prune -printf '%P\\n'"
+    listing = provider.execute(topology, topology.masters[0], ["sh", "-c", script]).require(
+        "failed to list the images in the registry", f"labtool status {topology.name}"
+    )
+    return sorted(line.removesuffix("/_manifests") for line in listing.splitlines())
+
+
 def remove(topology: Topology, provider: Provider, step: Step) -> None:
     """Remove the registry's port, images and mirror settings from a lab that no longer has it."""
     unpublish(topology)

@@ -3,6 +3,7 @@
 creation.py       `create`
 dry_run.py        `create --dry-run`
 target.py         resolves a request to a new or an existing lab
+kept_settings.py  adds the stored settings that a request does not name
 free_ports.py     chooses the host ports that a request leaves open
 sequences.py      the order of the steps; steps.py implements them
 crash_watch.py    ends a wait if a component keeps exiting

@@ -12,7 +12,7 @@ from labtool.model.spec import startup
 from labtool.model.spec.lab_spec import LabSpec
 from labtool.model.state import lab, operations
 from labtool.model.state.operations import OperationKind
-from labtool.operations.lifecycle import free_ports, rollback, sequences
+from labtool.operations.lifecycle import free_ports, kept_settings, rollback, sequences
 from labtool.operations.lifecycle.steps import Run
 from labtool.operations.lifecycle.target import is_api_port_rejected, resolve
 from labtool.operations.reproduce import record
@@ -33,7 +33,7 @@ class Created:
 
 
 def create(spec: LabSpec, console: Console, *, nodes_only: bool = False) -> Created:
-    """Create a lab, or make an existing one match `spec`.
+    """Create a lab, or give an existing one the settings that `spec` names.
 
     Args:
         spec: the requested configuration.
@@ -46,10 +46,13 @@ def create(spec: LabSpec, console: Console, *, nodes_only: bool = False) -> Crea
     """
     if spec.provider == "ssh":
         spec = hosts.with_topology(spec, hosts.for_spec(spec).hosts)
-    require_startable(spec)
+    require_startable(kept_settings.for_lab(spec).spec)
     locked_steps, follow_up = sequences.for_create(nodes_only=nodes_only)
     with operations.lock(spec.lab_name, ALLOWED):
-        spec = free_ports.assign(spec)
+        completed = kept_settings.for_lab(spec)
+        if completed.kept:
+            console.info(completed.note)
+        spec = free_ports.assign(completed.spec)
         addons = requested_addons(spec, nodes_only=nodes_only)
         # Retry only if Docker rejects the API port that was chosen for a new lab.
         for attempts_left in reversed(range(_PORT_ATTEMPTS)):
@@ -58,6 +61,7 @@ def create(spec: LabSpec, console: Console, *, nodes_only: bool = False) -> Crea
             if not new and not nodes_only:
                 run.previous = rollback.previous_topology(topology)
             was_ready = lab.is_ready(topology)
+            kept_settings.record_outcome(topology, failed=False)
             try:
                 sequences.execute(locked_steps, run)
                 break
@@ -69,6 +73,7 @@ def create(spec: LabSpec, console: Console, *, nodes_only: bool = False) -> Crea
                     raise
                 console.warn(f"Docker cannot publish port {topology.api_port}; choosing another")
             except LabtoolError as error:
+                kept_settings.record_outcome(topology, failed=True)
                 rollback.restore(run, error)
                 raise
         _check_and_record(run, spec, was_ready=was_ready)
@@ -96,6 +101,6 @@ def require_startable(spec: LabSpec) -> None:
     startup.require(spec, new=not lab.was_created(paths.lab_dir(spec.lab_name)))
 
 
-def requested_addons(spec: LabSpec, *, nodes_only: bool) -> tuple[str, ...] | None:
-    """Return the add-ons that the lab should have, or None to keep the installed ones."""
-    return tuple(spec.addons) if "addons" in spec.model_fields_set and not nodes_only else None
+def requested_addons(spec: LabSpec, *, nodes_only: bool) -> tuple[str, ...]:
+    """Return the add-ons to install or update. The lab's other add-ons stay."""
+    return () if nodes_only else spec.addons

@@ -19,7 +19,7 @@ from labtool.model.spec import addon_directory, settings
 from labtool.model.spec.lab_spec import LabSpec
 from labtool.model.spec.versions import RELEASES, is_later
 from labtool.model.state import lab, operations
-from labtool.operations.lifecycle import creation, free_ports, sequences, target
+from labtool.operations.lifecycle import creation, free_ports, kept_settings, sequences, target
 from labtool.operations.lifecycle.steps import Request
 from labtool.provision.host import host_facts
 from labtool.provision.providers import ssh
@@ -81,6 +81,8 @@ def describe(spec: LabSpec, *, nodes_only: bool = False, restricted: bool = Fals
     inventory = lab_hosts.hosts
     if inventory:
         spec = hosts.with_topology(spec, inventory)
+    completed = kept_settings.for_lab(spec)
+    spec = completed.spec
     creation.require_startable(spec)
     operations.require_finished(spec.lab_name, creation.ALLOWED)
     spec = free_ports.assign(spec)
@@ -88,6 +90,8 @@ def describe(spec: LabSpec, *, nodes_only: bool = False, restricted: bool = Fals
     existing = known.pop(spec.lab_name, None)
     if existing:
         topology, notes = _plan_update(spec, existing)
+        if completed.kept:
+            notes.append(completed.note)
         if inventory:
             ssh.require_same_hosts(existing, {host.machine: () for host in inventory})
     elif inventory:
@@ -100,7 +104,7 @@ def describe(spec: LabSpec, *, nodes_only: bool = False, restricted: bool = Fals
         notes.append(f"Whether Kubernetes {spec.release} can be downloaded was not checked.")
     requested = creation.requested_addons(spec, nodes_only=nodes_only)
     request = Request(topology, new=not existing, addons=requested)
-    addons = topology.addon_names if requested is None else _addon_names(requested)
+    addons = tuple(dict.fromkeys((*topology.addon_names, *_addon_names(requested))))
     locked_steps, follow_up = sequences.for_create(nodes_only=nodes_only)
     return DryRun(
         name=topology.name,

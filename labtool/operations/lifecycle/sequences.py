@@ -142,9 +142,7 @@ REBUILD = (*_PREPARE, *_CONFIGURE_KEEPING_EDITS, *_FINISH)
 # These take the lab's lock themselves, so they run after a sequence has released it.
 FOLLOW_UP = (
     SequenceStep("Replace etcd members that lost their data", steps.replace_lost_members, _exists),
-    SequenceStep(
-        "Install or remove add-ons", steps.change_addons, lambda run: run.addons is not None
-    ),
+    SequenceStep("Install add-ons", steps.install_addons, lambda run: bool(run.addons)),
 )
 
 

@@ -19,10 +19,10 @@ from labtool.model import pki
 from labtool.model.plan.components import Role
 from labtool.model.plan.planning import with_spec, with_versions
 from labtool.model.plan.topology import Topology
-from labtool.model.spec import downloads, lab_yaml, startup
+from labtool.model.spec import downloads, lab_yaml, removed, startup
 from labtool.model.spec.lab_spec import LabSpec
 from labtool.model.state import lab, operations
-from labtool.operations.lifecycle import target
+from labtool.operations.lifecycle import kept_settings, target
 from labtool.preflight import proxy_mode
 from labtool.provision.ansible import inventory
 from labtool.provision.artifacts import older_releases, patch_releases
@@ -143,9 +143,19 @@ def _plan_topology(
     name = spec.lab_name
     kubernetes = any(inspected.host.role is Role.MASTER for inspected in inspected_hosts)
     state = _state_dir(name, kubernetes=kubernetes)
+    existing = _stored_topology(state)
+    for warning in removed.require_supported(
+        spec, existing.versions.kubernetes if existing else spec.release
+    ):
+        console.warn(warning)
+    spec, kept = kept_settings.complete(spec, existing, state)
+    if kept:
+        console.info(
+            f"Keeping the stored settings {', '.join(kept)}. "
+            "To return one to its default, list it in lab_config.unset."
+        )
     if kubernetes:
         startup.require(spec, new=not lab.was_created(state))
-    existing = _stored_topology(state)
     ssh.require_same_hosts(
         existing, {inspected.host.machine: [inspected.address] for inspected in inspected_hosts}
     )

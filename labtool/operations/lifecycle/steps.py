@@ -49,7 +49,7 @@ class Request:
 
     topology: Topology
     new: bool = field(default=False, kw_only=True)
-    addons: tuple[str, ...] | None = field(default=None, kw_only=True)
+    addons: tuple[str, ...] = field(default=(), kw_only=True)
 
 
 @dataclass(slots=True)
@@ -58,7 +58,7 @@ class Run(Request):
 
     Attributes:
         new: whether this run planned the lab.
-        addons: the requested add-ons; None leaves the installed ones as they are.
+        addons: the add-ons to install or update.
         own_addons: the requested add-on directories, once they have been read.
         changed: the number of changes so far.
         had_nodes: whether any node existed before this run.
@@ -118,7 +118,7 @@ def report_interrupted_operations(run: Run) -> None:
 
 def fetch_addon_images(run: Run) -> None:
     """Fetch add-on images first, so that a failed download is reported before any node exists."""
-    requested = run.addons or ()
+    requested = run.addons
     with _release_new_lab_on_failure(run):
         run.own_addons = own_addons.read(requested, run.topology.versions, run.console)
         if run.new:
@@ -398,17 +398,10 @@ def replace_lost_members(run: Run) -> None:
     rebuild.replace_lost_members(run.topology, run.provider, run.console, run.lost)
 
 
-def change_addons(run: Run) -> None:
+def install_addons(run: Run) -> None:
     from labtool.operations.addons import addon_change
 
-    unlisted = run.topology.own_addons.keys() - {own.record.name for own in run.own_addons}
     run.topology, changed = addon_change.change(
-        run.topology,
-        run.provider,
-        run.console,
-        add=run.addons or (),
-        remove=ADD_ONS.keys() - (run.addons or ()),
-        add_own=run.own_addons,
-        remove_own=sorted(unlisted),
+        run.topology, run.provider, run.console, add=run.addons, add_own=run.own_addons
     )
     run.changed += changed

@@ -176,7 +176,7 @@ def apply_changes(
     """Return the existing lab with the requested changes applied.
 
     Args:
-        spec: the requested configuration.
+        spec: the requested configuration, as `kept_settings` has completed it.
         existing: the existing lab.
         console: receives the list of changes.
         original_version: the lab's original Kubernetes version, which lab.yaml may still name after
@@ -195,7 +195,7 @@ def apply_changes(
     requested = _comparable(spec.model_dump(mode="json") | unchanged)
     requested.pop("node_names", None)
     current = _comparable(stored)
-    # `create` adds and removes add-ons later, once the cluster is ready.
+    # `create` installs add-ons later, once the cluster is ready.
     requested["addons"] = current["addons"]
     if _keeps_version(spec, current["kubernetes"], original_version):
         requested["kubernetes"] = current["kubernetes"]
@@ -293,8 +293,6 @@ def _satisfied_fields(spec: LabSpec, existing: Topology, stored: dict[str, Any])
         "name": spec.lab_name == existing.name,
         "topology": parse_topology(spec.topology) in {parse_topology(stored["topology"]), counts},
         "proxy_mode": "proxy_mode" not in spec.model_fields_set,
-        "patience": bool(existing.vm_nodes) and "patience" not in spec.model_fields_set,
-        "limits": "limits" in stored and "limits" not in spec.model_fields_set,
         "api_port": spec.api_port in {0, existing.api_port},
         "network": same_subnet
         and values["network"] | without_subnet == stored["network"] | without_subnet,

@@ -15,6 +15,7 @@ from labtool.model.spec.lab_spec import LabSpec
 from labtool.model.spec.lock_section import Lock
 from labtool.model.spec.versions import Versions
 from labtool.model.state import lab
+from labtool.operations.lifecycle import kept_settings
 from labtool.operations.reproduce import contents, differences, record
 from labtool.preflight import proxy_mode
 from labtool.provision.artifacts import missing_parts, older_releases, patch_releases
@@ -32,12 +33,14 @@ class _Candidate:
 
     Attributes:
         fallback_reason: why the lab cannot have the file's proxy mode, or "" if it can.
+        kept: the settings and add-ons that an existing lab has beyond the file's.
     """
 
     spec: dict[str, Any]
     versions: Versions
     existing: Topology | None
     fallback_reason: str
+    kept: tuple[str, ...]
 
     @property
     def parts(self) -> list[ArtifactPart]:
@@ -53,6 +56,7 @@ class _Candidate:
         if self.fallback_reason:
             change = f"{self.spec['proxy_mode']} -> {proxy_mode.FALLBACK}"
             yield f"proxy_mode: {change} ({self.fallback_reason})"
+        yield from (f"{name}: not in the file, but the existing lab keeps it" for name in self.kept)
         # An incomplete lab gets its record when `create` resumes.
         if self.existing and lab.is_ready(self.existing) and not record.read(self.existing):
             yield _UNRECORDED
@@ -109,7 +113,11 @@ def _candidate(
     existing = next((t for t in lab.known() if t.name == spec.lab_name), None)
     chosen = existing.versions if existing else select_versions()
     fallback_reason = proxy_mode.fallback_reason(spec) if local else ""
-    return _Candidate(spec.model_dump(mode="json"), chosen, existing, fallback_reason)
+    kept: tuple[str, ...] = ()
+    if existing and local:
+        unlisted = (f"add-on {a.name}" for a in existing.addons if a.name not in spec.addons)
+        kept = (*kept_settings.for_lab(spec).kept, *unlisted)
+    return _Candidate(spec.model_dump(mode="json"), chosen, existing, fallback_reason, kept)
 
 
 def _differences(wanted: Lock, candidate: _Candidate) -> list[str]:

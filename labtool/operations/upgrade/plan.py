@@ -17,7 +17,7 @@ from labtool.console import Console
 from labtool.errors import UsageError
 from labtool.model.plan import skew
 from labtool.model.plan.topology import Topology
-from labtool.model.spec import versions
+from labtool.model.spec import removed, versions
 from labtool.model.spec.versions import RELEASES, Versions, is_later, resolve, same_minor
 from labtool.operations.restart.pods_and_units import restart_order
 from labtool.operations.upgrade.record import Record
@@ -57,7 +57,7 @@ def target(topology: Topology, requested: str, console: Console) -> Versions:
 
     Raises:
         UsageError: the release is not supported or cannot be obtained, or the upgrade would violate
-            the skew policy.
+            the skew policy, or the release rejects a setting of the lab.
     """
     release = resolve(requested)
     current = topology.versions.kubernetes
@@ -82,6 +82,13 @@ def target(topology: Topology, requested: str, console: Console) -> Versions:
             next_step=f"labtool upgrade {topology.name} --to {suggested}"
             if suggested
             else f"labtool create --kubernetes {release} --name ANOTHER",
+        )
+    if rejected := removed.problems(topology.spec, release):
+        raise UsageError(
+            f"Kubernetes {release} does not start with these settings of lab {topology.name}",
+            cause="\n".join(rejected),
+            next_step=f"change them with labtool create --name {topology.name} and --set or "
+            "--unset, such as --unset feature_gates.NAME, then upgrade",
         )
     return patch_releases.select(release, console)
 

@@ -1,4 +1,4 @@
-"""On a terminal, labtool asks before it uses code that a configuration or a bundle supplies."""
+"""labtool asks before it uses code that a configuration or a bundle supplies."""
 
 import io
 from pathlib import Path
@@ -49,10 +49,21 @@ def test_declining_the_code_of_a_file_stops_the_command(output, text, shown):
 
 
 @pytest.mark.parametrize(("text", "shown"), FILES.items())
-def test_script_gets_a_warning_and_continues(output, monkeypatch, text, shown):
+def test_script_is_stopped_and_told_how_to_consent(output, monkeypatch, text, shown):
     monkeypatch.setattr(Console, "interactive", False)
-    load(text)
-    assert f"{shown}, which can run commands" in output()
+    monkeypatch.setattr(create.lifecycle, "create", lambda *_, **__: pytest.fail("ran the code"))
+    Path("lab.yaml").write_text(text)
+    assert cli.run(["create", "-f", "lab.yaml"]) == 2
+    error = output()
+    assert f"{shown}, which can run commands" in error
+    assert "labtool create -f lab.yaml --allow-external" in error
+
+
+def test_script_cannot_load_a_bundle_without_consent(output, monkeypatch):
+    monkeypatch.setattr(Console, "interactive", False)
+    monkeypatch.setattr(offline_bundle, "load", lambda *_: pytest.fail("opened the bundle"))
+    assert cli.run(["bundle", "load", "link"]) == 2
+    assert "labtool bundle load link --yes" in output()
 
 
 @pytest.mark.parametrize(

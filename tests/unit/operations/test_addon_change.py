@@ -87,10 +87,38 @@ def actions(monkeypatch: pytest.MonkeyPatch) -> list[str]:
 
 
 def change(topology: Topology, wanted: Sequence[str], provider: Any = None) -> tuple[Topology, int]:
-    """Run the add-on step of `labtool create` with a fake provider."""
-    run = steps.Run(topology, provider or CommandRecorder(), QUIET, addons=tuple(wanted))
-    steps.change_addons(run)
-    return run.topology, run.changed
+    """Install these add-ons and remove the others, with a fake provider."""
+    unwanted = ADD_ONS.keys() - wanted
+    return addon_change.change(topology, provider or CommandRecorder(), QUIET, wanted, unwanted)
+
+
+def test_create_installs_its_addons_and_keeps_the_others(
+    three_masters: Topology, actions: list[str]
+) -> None:
+    lab.save(three_masters)
+    installed, _ = change(three_masters, ["storage"])
+    run = steps.Run(installed, CommandRecorder(), QUIET, addons=("metrics",))
+    steps.install_addons(run)
+    assert lab.current(installed).addon_names == ("metrics", "storage")
+    assert "m1 kubectl delete" not in actions
+
+
+def test_registry_with_images_is_removed_only_after_confirmation(
+    three_masters: Topology, actions: list[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(local_registry, "unpublish", lambda _: None)
+    lab.save(topology := with_addons(three_masters, {"registry"}))
+    provider = CommandRecorder()
+    provider.output = "team/shop/_manifests\nweb/_manifests\n"
+    with pytest.raises(UsageError, match=r"delete its images \(team/shop, web\)"):
+        addon_change.change(topology, provider, QUIET, remove=["registry"])
+    assert (lab.current(topology), actions) == (topology, ["m1 sh -c"])
+    assert not addon_change.change(topology, provider, QUIET, remove=["registry"], yes=True)[
+        0
+    ].addons
+    lab.save(topology)
+    provider.output = ""
+    assert not addon_change.change(topology, provider, QUIET, remove=["registry"])[0].addons
 
 
 def test_addon_install_and_removal_run_steps_in_order_and_are_idempotent(
@@ -220,7 +248,6 @@ def test_addon_change_is_rejected_while_a_node_is_stopped(
 def test_no_addon_is_removed_if_one_of_them_is_in_use(
     three_masters: Topology, actions: list[str]
 ) -> None:
-    """`create --addon monitoring` would remove two add-ons, so both are checked first."""
     lab.save(three_masters)
     installed, _ = change(three_masters, ["metrics", "gateway"])
     actions.clear()
@@ -229,7 +256,7 @@ def test_no_addon_is_removed_if_one_of_them_is_in_use(
     with pytest.raises(LabtoolError, match="gateway is in use") as caught:
         change(installed, ["monitoring"], provider)
     assert caught.value.cause == "HTTPRoute default/shop"
-    assert "to keep it: labtool addon add 3-master monitoring" in caught.value.next_step
+    assert "then labtool addon remove 3-master" in caught.value.next_step
     assert (actions, lab.current(installed)) == ([], installed)
 
 

@@ -16,6 +16,7 @@ from labtool.errors import SpecError, UsageError
 from labtool.model.spec import lab_yaml, removed
 from labtool.model.spec.kind_kubeadm import KINDS
 from labtool.model.state import lab
+from labtool.operations.upgrade import plan as upgrade_plan
 from tests.helpers.plans import plan
 
 SECRET = "q7w8e9.r1t2y3u4i5o6p7a8"
@@ -114,7 +115,6 @@ def test_kubeadm_settings_are_applied(load, encoding, flags, dumped):
         (api({"etcd-servers": "https://real.test:2379"}), "own: apiserver --etcd-servers"),
         (api({"bind-address": "192.0.2.7"}), "own: apiserver --bind-address"),
         (api({"audit-log-path": "/etc/kubernetes/audit/log"}), "--audit-log-path"),
-        (api({"cloud-provider": "aws"}), "removed in Kubernetes v1.33: apiserver --cloud-provider"),
         (api({"authorization-mode": "Webhook"}), "without --authorization-webhook-config-file"),
         (api({"audit-policy-file": "/etc/own.yaml"}), "until you copy own.yaml"),
         (cluster(scheduler={"extraVolumes": [{"name": "a", "mountPath": "/a"}]}), "extraVolumes a"),
@@ -214,23 +214,31 @@ def test_external_settings_are_confirmed_on_a_terminal(tmp_path, monkeypatch, ca
         api({"feature-gates": "SidecarContainers=true"}),
     ],
 )
-def test_dry_run_names_the_version_that_removed_a_gate(dry_run, document):
+def test_dry_run_rejects_a_gate_that_the_version_has_removed(dry_run, document, tmp_path, capsys):
     out, err = dry_run(document, "--kubernetes=v1.36")
     assert ("SidecarContainers" in out, err) == (True, "")
-    out, err = dry_run(document, "--kubernetes=v1.37")
-    assert "SidecarContainers" not in out
-    assert "SidecarContainers was removed in Kubernetes v1.37" in err
+    arguments = ["create", "-f", str(tmp_path / "in.yaml"), "--dry-run", "--kubernetes=v1.37"]
+    assert cli.run(arguments) == 2
+    assert "SidecarContainers was removed in Kubernetes v1.37" in capsys.readouterr().err
 
 
-def test_existing_lab_keeps_the_gates_of_its_own_version():
-    lab.save(plan("1-node", kubernetes="v1.36"))
-    for name, gates in (("1-node", {"SidecarContainers": True}), ("new", {})):
+def test_removed_flag_is_rejected_even_if_the_lab_would_ignore_it(load):
+    with pytest.raises(SpecError, match=r"--cloud-provider was removed in Kubernetes v1\.33"):
+        load(api({"cloud-provider": "aws"}))
+
+
+def test_existing_lab_accepts_the_gates_of_its_own_version():
+    def spec_of(name):
         arguments = ["--name", name, "--set", "feature_gates.SidecarContainers=true"]
-        options = create.command.make_context("create", arguments).params
-        assert create.spec_from_options(options).feature_gates == gates
+        return create.spec_from_options(create.command.make_context("create", arguments).params)
+
+    lab.save(plan("1-node", kubernetes="v1.36"))
+    assert spec_of("1-node").feature_gates == {"SidecarContainers": True}
+    with pytest.raises(UsageError, match="does not start with these settings"):
+        spec_of("new")
 
 
-def test_removed_flags_and_admission_plugins_are_omitted_by_component():
+def test_removed_flags_and_admission_plugins_are_rejected_by_component():
     flags = {
         "apiserver": {
             "logtostderr": True,
@@ -241,12 +249,23 @@ def test_removed_flags_and_admission_plugins_are_omitted_by_component():
         "kubelet": {"port": 10250},
     }
     nodes = {"m1": {"kubelet_args": {"pod-infra-container-image": "a"}}}
-    original = lab_yaml.build({"extra_args": flags, "nodes": nodes})
-    spec, warnings = removed.omit(original, "v1.37.3")
-    kept = {"apiserver": {"enable-admission-plugins": "Priority"}, "kubelet": {"port": "10250"}}
-    assert {name: values for name, values in spec.extra_args if values} == kept
-    assert (spec.nodes["m1"].kubelet_args, len(warnings)) == ({}, 5)
-    assert len(removed.omit(original, "v1.34.4")[1]) == 3
+    spec = lab_yaml.build({"extra_args": flags, "nodes": nodes}).model_dump(mode="json")
+    problems = removed.problems(spec, "v1.37.3")
+    assert [line.partition(" was ")[0].partition(" became ")[0] for line in problems] == [
+        "etcd --experimental-enable-lease-checkpoint",
+        "apiserver --logtostderr",
+        "scheduler --port",
+        "kubelet --pod-infra-container-image",
+        "the admission plugin PodSecurityPolicy",
+    ]
+    assert len(removed.problems(spec, "v1.34.4")) == 3
+
+
+def test_upgrade_is_rejected_if_the_new_version_has_removed_a_setting():
+    topology = plan("1-node", kubernetes="v1.36", feature_gates={"SidecarContainers": True})
+    with pytest.raises(UsageError, match="does not start with these settings") as error:
+        upgrade_plan.target(topology, "v1.37", Console())
+    assert "SidecarContainers was removed" in error.value.cause
 
 
 def test_k3d_configuration_gets_a_command_that_works(load, tmp_path, capsys):

@@ -19,7 +19,7 @@ from labtool.console import Console
 from labtool.errors import SpecError, UsageError
 from labtool.model import merge
 from labtool.model.spec import kind_kubeadm, lab_yaml, removed
-from labtool.operations import lifecycle, lookup
+from labtool.operations import lookup
 
 CLUSTER = "kind: ClusterConfiguration\n"
 KIND = "kind: Cluster\napiVersion: kind.x-k8s.io/v1alpha4\n"
@@ -311,35 +311,36 @@ def test_link_to_a_pipe_is_not_opened(load, tmp_path):
 
 
 @pytest.mark.parametrize(
-    ("gate", "version", "warning"),
+    ("gate", "version", "problem"),
     [
-        ("InPlacePodVerticalScaling: false", "v1.37", "locked since Kubernetes v1.35"),
-        ("InPlacePodVerticalScaling: false", "v1.34", ""),
-        ("InPlacePodVerticalScaling: true", "v1.37", ""),
+        ("InPlacePodVerticalScaling: false", "v1.37", "always enabled since Kubernetes v1.35"),
         ("MultiCIDRRangeAllocator: true", "v1.34", "removed in Kubernetes v1.29"),
     ],
 )
-def test_gate_that_would_stop_a_component_is_named_and_omitted(load, gate, version, warning):
-    spec, warnings = load(f"feature_gates: {{{gate}}}", "--kubernetes", version)
-    assert warning in warnings
-    assert spec.feature_gates == ({} if warning else yaml.safe_load(gate))
+def test_gate_that_would_stop_a_component_is_rejected(load, gate, version, problem):
+    with pytest.raises(UsageError, match=problem):
+        load(f"feature_gates: {{{gate}}}", "--kubernetes", version)
 
 
-@pytest.mark.parametrize(("other", "value"), [("", "5"), ("compaction-batch-limit: 7", "7")])
-def test_renamed_flag_gets_its_new_name_unless_that_is_set(load, other, value):
-    arguments = f"{{experimental-compaction-batch-limit: 5, {other}}}"
-    spec, warnings = load(CLUSTER + f"etcd: {{local: {{extraArgs: {arguments}}}}}")
-    assert spec.extra_args.etcd == {"compaction-batch-limit": value}
-    assert ("was removed" if other else "was renamed") in warnings
+@pytest.mark.parametrize(("enabled", "version"), [(False, "v1.34"), (True, "v1.37")])
+def test_gate_is_accepted_before_it_is_locked_and_with_its_locked_value(load, enabled, version):
+    gates = {"InPlacePodVerticalScaling": enabled}
+    spec, warnings = load(f"feature_gates: {json.dumps(gates)}", "--kubernetes", version)
+    assert (spec.feature_gates, warnings) == (gates, "")
 
 
-def test_gates_that_kubernetes_1_38_rejects_are_omitted_from_that_version(load):
-    spec, _ = load("feature_gates: {NodeSwap: true, WatchList: false, PodLevelResources: true}")
-    assert removed.omit(spec, "v1.37.0") == (spec, [])
-    accepted, warnings = removed.omit(spec, "v1.38.0")
-    assert accepted.feature_gates == {"PodLevelResources": True}
-    assert "NodeSwap was removed in Kubernetes v1.38" in warnings[0]
-    assert "WatchList is locked since Kubernetes v1.38" in warnings[1]
+def test_renamed_flag_is_rejected_with_its_new_name(load):
+    with pytest.raises(UsageError, match="was renamed; use --compaction-batch-limit"):
+        load(CLUSTER + "etcd: {local: {extraArgs: {experimental-compaction-batch-limit: 5}}}")
+
+
+def test_gates_that_kubernetes_1_38_rejects_are_accepted_before_that_version():
+    spec = {"feature_gates": {"NodeSwap": True, "WatchList": False, "PodLevelResources": True}}
+    assert removed.problems(spec, "v1.37.0") == []
+    assert removed.problems(spec, "v1.38.0") == [
+        "the feature gate NodeSwap was removed in Kubernetes v1.38; remove it",
+        "the feature gate WatchList is always enabled since Kubernetes v1.38; remove it",
+    ]
 
 
 @pytest.fixture
@@ -436,9 +437,8 @@ def test_invalid_scalar_is_an_error_in_the_file(load, value):
 )
 def test_etcd_flag_that_became_a_gate_names_the_gate(load, wrap, flag, version, gate):
     text = CLUSTER + f"etcd: {{local: {{extraArgs: {{experimental-{flag}: true}}}}}}"
-    spec, warnings = load(wrap(text), "--kubernetes", version)
-    assert spec.extra_args.etcd == {}
-    assert f"became the etcd feature gate {gate}," in warnings
+    with pytest.raises(UsageError, match=f"became the etcd feature gate {gate};"):
+        load(wrap(text), "--kubernetes", version)
 
 
 def test_error_about_etcd_gates_names_the_template(load):
@@ -461,20 +461,15 @@ def test_inventory_that_a_file_names_is_shown(load, tmp_path):
     (tmp_path / "real.yml").touch()
     (link := tmp_path / "hosts.yml").symlink_to("real.yml")
     text = "provider: ssh\nssh: {inventory: hosts.yml}"
-    assert "'/real.yml', which can run commands" in load(text)[1]
+    with pytest.raises(UsageError, match=r"/real\.yml', which can run commands"):
+        load(text)
     assert load(text, "--inventory", str(link))[1] == ""
 
 
-def test_python_api_shows_mounts_and_omits_removed_gates(tmp_path, monkeypatch, capsys):
-    def stop(spec, _console):
-        raise UsageError(f"gates: {len(spec.feature_gates)}")
-
+def test_python_api_shows_mounts_and_rejects_removed_gates(tmp_path, monkeypatch, capsys):
     monkeypatch.setattr(lookup, "all_providers", list)
     monkeypatch.setattr(lookup, "labs", list)
-    monkeypatch.setattr(lifecycle, "create", stop)
-    monkeypatch.setattr(lifecycle, "delete", lambda *_: None)
-    with pytest.raises(UsageError, match="gates: 0"):
+    with pytest.raises(UsageError, match="MultiCIDRRangeAllocator was removed"):
         Lab.create(mounts=[f"{tmp_path}:/mnt/a"], feature_gates={"MultiCIDRRangeAllocator": True})
     warnings = " ".join(capsys.readouterr().err.split())
     assert f"access to '{tmp_path}'" in warnings
-    assert "MultiCIDRRangeAllocator was removed" in warnings

@@ -8,7 +8,7 @@ import yaml
 
 from labtool.cli import launcher
 from labtool.model import render
-from labtool.model.spec import lab_yaml, removed, versions
+from labtool.model.spec import removed, versions
 from labtool.paths import asset
 from labtool.provision.ansible import inventory
 from tests.helpers.plans import plan
@@ -45,38 +45,32 @@ def create(tmp_path, capsys):
     return dry_run
 
 
-def test_removed_api_is_named_and_omitted(create):
+def test_removed_api_is_rejected(create):
     apis = {"scheduling.k8s.io/v1alpha2": "true", "api/beta": "true"}
-    out, err = create(KIND | {"runtimeConfig": apis})
+    _, err = create(KIND | {"runtimeConfig": apis}, 2)
     assert "the API scheduling.k8s.io/v1alpha2 does not exist" in err
-    assert (
-        "extra_args.apiserver.runtime-config: (unset) -> api/beta=true"
-        in json.loads(out)["settings"]
-    )
+    assert "api/beta" not in err
 
 
-def omit_apis(entries, version):
-    spec, warnings = removed.omit(
-        lab_yaml.build(apiserver({"runtime-config": ",".join(entries)})), version
-    )
-    return spec.extra_args.apiserver.get("runtime-config", ""), warnings
+def rejected_apis(entries, version):
+    problems = removed.problems(apiserver({"runtime-config": ",".join(entries)}), version)
+    return [problem.split()[2] for problem in problems]
 
 
 @pytest.mark.parametrize("version", versions.RELEASES)
-def test_only_unregistered_apis_are_omitted(version):
+def test_only_unregistered_apis_are_rejected(version):
     valid = ["api/all=true", "api/legacy", "v1=true", "api/v1/pods", "batch/v1/jobs=false"]
     valid += ["extensions/v1beta1=true", "apiextensions.k8s.io/v1"]
     invalid = ["settings.k8s.io/v1alpha1=true", "batch/v2alpha1/cronjobs=false", "batch", "/"]
     generator = random.Random(1)  # noqa: S311 - a seeded test
     for _ in range(20):
         entries = generator.sample(valid + invalid, generator.randint(1, 6))
-        kept, warnings = omit_apis(entries, version)
-        assert kept == ",".join(entry for entry in entries if entry in valid)
-        assert len(warnings) == len(set(entries) & set(invalid))
+        expected = [entry.partition("=")[0] for entry in entries if entry in invalid]
+        assert rejected_apis(entries, version) == expected
 
 
-def test_apis_of_a_later_version_are_kept():
-    assert omit_apis(["new.k8s.io/v1"], "v1.99.0") == ("new.k8s.io/v1", [])
+def test_apis_of_a_later_version_are_accepted():
+    assert rejected_apis(["new.k8s.io/v1"], "v1.99.0") == []
 
 
 def test_unknown_gates_and_plugins_are_named(create):

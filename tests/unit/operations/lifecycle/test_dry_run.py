@@ -142,7 +142,7 @@ def test_dry_run_lists_only_the_create_steps_that_apply_in_their_order(run):
     plain, with_addon = run("--json")["steps"], run("--json", "--addon", "metrics")["steps"]
     assert plain == [step.name for step in sequences.CREATE if step.name in plain]
     assert "Start stopped nodes" not in plain
-    assert {*with_addon} - {*plain} == {"Fetch add-on images", "Install or remove add-ons"}
+    assert {*with_addon} - {*plain} == {"Fetch add-on images", "Install add-ons"}
     assert run("--json", "--nodes-only")["steps"][-1] == "Prepare the nodes"
 
 

@@ -315,8 +315,22 @@ def test_create_applies_and_stores_changes_to_mutable_fields(world: World) -> No
     assert (
         create(**{k: changed.spec[k] for k in ("pki", "extra_args", "feature_gates")}).changed == 0
     )
-    assert create().topology == original
+    assert create().topology == changed
+    assert create(unset=["pki.extra_sans", "extra_args", "feature_gates"]).topology == original
     assert lab.current(replace(original, subnet="172.30.9.0/24")).subnet == "172.30.9.0/24"
+
+
+def test_new_lab_keeps_its_settings_if_interrupted_but_not_if_they_failed(world: World) -> None:
+    world.errors["roles"] = KeyboardInterrupt()
+    with pytest.raises(KeyboardInterrupt):
+        create(extra_args={"apiserver": {"misspelled": 1}}, pki={"algorithm": "rsa"})
+    world.errors["roles"] = AnsibleError("kube-apiserver keeps exiting")
+    with pytest.raises(AnsibleError):
+        create()
+    assert lab.find("3-master").spec["extra_args"]["apiserver"] == {"misspelled": "1"}
+    spec = create(extra_args={"apiserver": {"v": 1}}).topology.spec
+    assert (spec["extra_args"]["apiserver"], spec["pki"]["algorithm"]) == ({"v": "1"}, "rsa")
+    assert create().topology.spec == spec
 
 
 def test_create_uses_defaults_for_fields_that_an_older_lab_lacks(world: World) -> None:
