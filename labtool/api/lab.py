@@ -55,7 +55,7 @@ class Lab:
     def create(
         cls, topology: str = "3-master", *, name: str = "", quiet: bool = False, **fields: Any
     ) -> Self:
-        """Create a new lab. A `with` statement deletes it afterwards.
+        """Create a new lab. A `with` statement deletes it afterwards, with the saves of `save`.
 
         Args:
             topology: such as `3-master-2-worker`.
@@ -97,7 +97,7 @@ class Lab:
 
     def __exit__(self, *_: object) -> None:
         if self._owned:
-            self.delete()
+            self.delete(saves=True)
         else:
             self.restore()
 
@@ -195,14 +195,15 @@ class Lab:
         self._topology, self._disturbed = loaded.topology, False
         return loaded.is_quick
 
-    def delete(self) -> None:
-        """Delete the lab's nodes, volumes and state, and the saves that `save` created."""
+    def delete(self, *, saves: bool = False) -> None:
+        """Delete the lab's nodes, volumes and state. `saves` adds those that `save` created."""
         try:
             self._end_faults()
+            score_history.store_unfinished(self.name, self._console)
         finally:
             self._disturbed = False
             lifecycle.delete(self.name, [self._provider], self._console)
-            for name in self._saves:
+            for name in self._saves if saves else ():
                 catalog.remove(self.name, name)
 
     def _guest_fault(

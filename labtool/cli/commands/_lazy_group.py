@@ -16,7 +16,8 @@ class LazyGroup(click.Group):
 
     def __init__(self, package: str, modules: Sequence[str], **settings: Any) -> None:
         super().__init__(**settings)
-        self.package, self.modules = package, modules
+        self.package = package
+        self.modules = {module.replace("_", "-"): module for module in modules}
 
     def list_commands(self, ctx: click.Context) -> list[str]:  # noqa: ARG002 - click's signature
         """Return the names of the commands."""
@@ -26,6 +27,7 @@ class LazyGroup(click.Group):
         """Import and return a command."""
         if cmd_name not in self.modules:
             return None
-        command: click.Command = importlib.import_module(f"{self.package}.{cmd_name}").command
+        module = importlib.import_module(f"{self.package}.{self.modules[cmd_name]}")
+        command: click.Command = module.command
         require_values(command)
         return command

@@ -5,7 +5,7 @@ from __future__ import annotations
 import click
 
 from labtool.cli.commands import _equivalents, _labs
-from labtool.console import Console
+from labtool.console import Console, summarize
 from labtool.errors import UsageError
 from labtool.model.state import lab
 from labtool.operations import lifecycle, lookup
@@ -14,12 +14,21 @@ from labtool.provision.providers import Provider
 from labtool.training.scenarios import score_history
 
 
-@click.command(epilog="\b\nExamples:\n  labtool delete 3-master\n  labtool delete --all --yes")
+@click.command(
+    epilog="""\b
+Examples:
+  labtool delete 3-master
+  labtool delete 3-master --delete-saves   also if the lab was deleted before
+  labtool delete --all --yes"""
+)
 @click.argument("name", metavar="[LAB]", required=False)
 @click.option("-y", "--yes", is_flag=True, help="Skip confirmation.")
 @click.option("--all", "everything", is_flag=True, help="Delete all your labs.")
 @click.option("--others", is_flag=True, help="Allow deleting other users' labs.")
-@click.option("--keep-saves", is_flag=True, help="Keep the lab's saves.")
+@click.option(
+    "--keep-saves/--delete-saves", default=True,
+    help="Keep (default) or delete the lab's saves and the etcd snapshots of its upgrades.",
+)  # fmt: skip
 @click.option("--forget", is_flag=True, help="Forget a lab whose SSH hosts no longer exist.")
 @click.pass_obj
 def command(  # noqa: PLR0913 - one per option
@@ -33,30 +42,24 @@ def command(  # noqa: PLR0913 - one per option
     forget: bool,
     keep_saves: bool,
 ) -> None:
-    """Delete a lab's nodes, volumes, network, kubeconfig entry, state and saves.
+    """Delete a lab's nodes, volumes, network, kubeconfig entry and state.
 
     SSH hosts are reset. The command also succeeds if the lab is incomplete or does not exist.
     """
     providers = lookup.all_providers()
     own_names = {*(n for p in providers for n in p.names()), *lab.directory_names()}
     names = _select_labs(providers, own_names, name, everything=everything, others=others)
-    if not names:
-        subject = f"lab {name!r}" if name else "lab"
-        console.info(f"There is no {subject}; nothing to delete.")
-        if name and catalog.names(name):
-            console.info(f"Its saves still exist. next: labtool saves list {name}")
-        elif name and _equivalents.error(["delete", name]):
-            console.warn(
-                f"labtool delete takes a lab's name, without kind's word {name!r}. "
-                "next: labtool list, then labtool delete LAB"
-            )
+    losing_saves = (
+        [] if keep_saves else _labs_to_clear(names, own_names, name, everything=everything)
+    )
+    saves = [f"{n}/{save}" for n in losing_saves for save in _stored_files(n)]
+    if not (names or saves):
+        _report_nothing(console, name)
         return
-    # Saves outlive their lab, and another user may have taken its name.
-    labs_losing_saves = [] if keep_saves else [n for n in names if n in own_names]
-    saves = [f"{n}/{save}" for n in labs_losing_saves for save in catalog.names(n)]
     description = ", ".join(names)
     if saves:
-        description += f" (including saves {', '.join(saves)})"
+        description = f"{description} and " if names else ""
+        description += f"the saves and snapshots {', '.join(saves)}"
     console.confirm(f"Permanently delete {description}?", yes=yes)
     if yes and saves:
         console.info(f"Deleting {description}.")
@@ -65,8 +68,46 @@ def command(  # noqa: PLR0913 - one per option
         # Another user's Docker lab may have the same name as this user's SSH lab.
         lab_providers = [p for p in providers if others or lab_name not in p.other_users_labs()]
         lifecycle.delete(lab_name, lab_providers, console, forget=forget)
-        if lab_name in labs_losing_saves:
-            catalog.remove_all(lab_name)
+        if keep_saves and lab_name in own_names:
+            _report_kept(console, lab_name)
+    for lab_name in losing_saves:
+        catalog.remove_all(lab_name)
+
+
+def _labs_to_clear(
+    selected: list[str], own_names: set[str], name: str | None, *, everything: bool
+) -> list[str]:
+    """Return the labs whose saves --delete-saves removes, including labs that no longer exist."""
+    if everything:
+        return sorted({*own_names, *catalog.labs(), *catalog.labs_with_snapshots()})
+    if name and not selected:
+        return [name] if name in {*catalog.labs(), *catalog.labs_with_snapshots()} else []
+    # Another user may have taken the name of a lab whose saves this user has kept.
+    return [lab_name for lab_name in selected if lab_name in own_names]
+
+
+def _stored_files(name: str) -> list[str]:
+    return [*catalog.names(name), *(file.name for file in catalog.snapshots(name))]
+
+
+def _report_kept(console: Console, name: str) -> None:
+    if kept := _stored_files(name):
+        console.info(
+            f"Kept the saves and snapshots of lab {name}: {summarize(kept)}. "
+            f"next: labtool saves list {name}   or   labtool delete {name} --delete-saves"
+        )
+
+
+def _report_nothing(console: Console, name: str | None) -> None:
+    subject = f"lab {name!r}" if name else "lab"
+    console.info(f"There is no {subject}; nothing to delete.")
+    if name and _stored_files(name):
+        _report_kept(console, name)
+    elif name and _equivalents.error(["delete", name]):
+        console.warn(
+            f"labtool delete takes a lab's name, without kind's word {name!r}. "
+            "next: labtool list, then labtool delete LAB"
+        )
 
 
 def _select_labs(

@@ -67,7 +67,10 @@ def command(  # noqa: PLR0913 - one for each option
         save.show_host_paths(console.warn)
     confirm_code(save, console, yes=yes)
     if not yes and lab.state(save.topology).exists():
-        console.confirm(f"Discard the current state of lab {save.lab}?")
+        question = f"Discard the current state of lab {save.lab}?"
+        if catalog.has_outlived(save.lab, save.name):
+            question = f"Save {save.name} is from a deleted lab of the same name. {question}"
+        console.confirm(question)
     score_history.store_unfinished(save.lab, console)
     loaded = restore.load(save, console, quick=quick)
     topology = loaded.topology
@@ -113,8 +116,17 @@ def confirm_code(save: Save, console: Console, *, yes: bool) -> None:
         _consent.ask(console, _consent.new_code(save.topology.spec).values(), yes=yes)
 
 
+def _is_superseded(name: str) -> bool:
+    """Return whether a lab was deleted, and the user has other labs now."""
+    existing = lab.directory_names()
+    is_deleted = all(catalog.has_outlived(name, save) for save in catalog.names(name))
+    return is_deleted and bool(existing) and name not in existing
+
+
 def find_save(args: Sequence[str]) -> Save:
-    """Return the save that `[LAB] NAME` selects. LAB is optional if only one lab has saves.
+    """Return the save that `[LAB] NAME` selects.
+
+    LAB is optional if only one lab has saves. A deleted lab counts only while no lab exists.
 
     Raises:
         UsageError: the save does not exist, or the choice is ambiguous.
@@ -122,11 +134,12 @@ def find_save(args: Sequence[str]) -> Save:
     labs = catalog.labs()
     if not labs:
         raise UsageError("no saves found", next_step="labtool save NAME")
+    candidates = [name for name in labs if not _is_superseded(name)]
     match tuple(args):
         case (lab_name, name):
             return catalog.find(lab_name, name)
-        case (name,) if len(labs) == 1:
-            return catalog.find(labs[0], name)
+        case (name,) if len(candidates) == 1:
+            return catalog.find(candidates[0], name)
         case (_,):
             raise UsageError(
                 f"specify a lab; these labs have saves: {', '.join(labs)}",

@@ -104,7 +104,8 @@ def remove_command(
     from labtool.operations.nodes.remove import remove  # noqa: PLC0415 - as above
 
     topology, provider, name = _parse_args(args, "labtool node remove LAB NODE")
-    console.confirm(f"Remove {name} and all its data from lab {topology.name}?", yes=yes)
+    question = f"Remove {name} from lab {topology.name}, and delete {_data_of(topology, name)}?"
+    console.confirm(question, yes=yes)
     started = time.monotonic()
     draining = DrainOptions(f"labtool node remove {topology.name} {name}", timeout, force)
     manual_upgrade.require_recorded(topology, provider)
@@ -139,13 +140,21 @@ def replace_command(
     from labtool.operations.nodes.remove import replace  # noqa: PLC0415 - as above
 
     topology, provider, name = _parse_args(args, "labtool node replace LAB NODE")
-    question = f"Replace {name} in lab {topology.name} and delete all its data?"
+    question = f"Replace {name} in lab {topology.name} and delete {_data_of(topology, name)}?"
     console.confirm(question, yes=yes)
     started = time.monotonic()
     context = ChangeContext(provider, console, timeout)
     draining = DrainOptions(f"labtool node replace {topology.name} {name}", timeout, force)
     node = replace(topology, context, name, draining)
     _report(console, topology, f"{node.name} replaced", started)
+
+
+def _data_of(topology: Topology, name: str) -> str:
+    """Describe a node's data, including what add-ons store only there."""
+    stored = ["its local volumes"] if "storage" in topology.addon_names else []
+    if topology.registry and name == topology.masters[0].name:
+        stored.append("the registry's images")
+    return "all its data" + (f", including {' and '.join(stored)}" if stored else "")
 
 
 def _parse_role(name: str) -> Role:

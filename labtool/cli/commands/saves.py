@@ -27,7 +27,10 @@ def command() -> None:
 @click.option("--json", "as_json", is_flag=True, help="Print JSON.")
 @click.pass_obj
 def list_command(console: Console, lab: str | None, *, as_json: bool) -> None:
-    """List the saves of one lab, or of all labs including deleted ones."""
+    """List the saves of one lab, or of all labs including deleted ones.
+
+    Without --json, this also lists the etcd snapshots that upgrades took.
+    """
     saves = []
     lab_names = [lab] if lab else catalog.labs()
     for lab_name in lab_names:
@@ -42,9 +45,22 @@ def list_command(console: Console, lab: str | None, *, as_json: bool) -> None:
     if as_json:
         console.data([_as_json(save) for save in saves])
         return
-    if not saves:
+    if saves:
+        _show_saves(console, saves)
+    else:
         console.info("No saves found. next: labtool save NAME")
-        return
+    snapshots = [
+        (name, f"{file.stat().st_size / 1e6:.0f}", str(file))
+        for name in ([lab] if lab else catalog.labs_with_snapshots())
+        for file in catalog.snapshots(name)
+    ]
+    if snapshots:
+        console.show("\netcd snapshots from before upgrades:")
+        for name, size, path in snapshots:  # a table would cut the paths
+            console.raw(f"{name}  {size} MB  {path}\n")
+
+
+def _show_saves(console: Console, saves: list[catalog.Save]) -> None:
     cells = []
     for save in saves:
         created = save.made[:19].replace("T", " ")
@@ -81,7 +97,16 @@ def _as_json(save: catalog.Save) -> dict[str, object]:
 @click.option("-y", "--yes", is_flag=True, help="Skip confirmation.")
 @click.pass_obj
 def delete_command(console: Console, args: tuple[str, ...], *, yes: bool) -> None:
-    """Delete a save without changing the lab."""
+    """Delete a save without changing the lab.
+
+    NAME can also be the file name of an etcd snapshot that an upgrade took.
+    """
+    if snapshot := _find_snapshot(args):
+        lab_name, name = snapshot
+        console.confirm(f"Delete snapshot {name} of lab {lab_name}?", yes=yes)
+        catalog.remove_snapshot(lab_name, name)
+        console.info(f"Deleted snapshot {name} of lab {lab_name}.")
+        return
     lab_name, name = _lab_and_save_names(args)
     pending_load = operations.find(lab_name, operations.OperationKind.LOAD)
     if pending_load and pending_load.data == name:
@@ -92,6 +117,17 @@ def delete_command(console: Console, args: tuple[str, ...], *, yes: bool) -> Non
     console.confirm(f"Delete save {name} of lab {lab_name}?", yes=yes)
     catalog.remove(lab_name, name)
     console.info(f"Deleted save {name} of lab {lab_name}.")
+
+
+def _find_snapshot(args: tuple[str, ...]) -> tuple[str, str] | None:
+    """Return the lab and the file name, if `[LAB] NAME` selects one snapshot."""
+    matches = [
+        (lab, file.name)
+        for lab in catalog.labs_with_snapshots()
+        for file in catalog.snapshots(lab)
+        if args in {(lab, file.name), (file.name,)}
+    ]
+    return matches[0] if len(matches) == 1 else None
 
 
 def _lab_and_save_names(args: tuple[str, ...]) -> tuple[str, str]:

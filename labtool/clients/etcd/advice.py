@@ -55,7 +55,7 @@ def replace_command(lab: Topology, member: str) -> str:
     """Return the commands for a member of a working cluster that was removed, or has bad data."""
     if not lab.supports("node changes"):
         return _restore_command(lab)
-    return f"labtool etcd snapshot {lab.name} && labtool etcd replace {lab.name} {member} --keep"
+    return f"labtool etcd snapshot {lab.name} && labtool etcd replace {lab.name} {member}"
 
 
 def runbook(origin: Origin) -> str:
@@ -75,7 +75,7 @@ def keep_data(origin: Origin) -> str:
 def last_resort(origin: Origin) -> str:
     """Return where a recovery from quorum loss starts. It first looks for the newest data."""
     if lab := _managed_lab(origin):
-        return f"labtool etcd recover {lab.name} --keep"
+        return f"labtool etcd recover {lab.name}"
     return runbook(origin)
 
 
@@ -83,7 +83,7 @@ def from_backup(origin: Origin) -> str:
     """Return what to do if no member has usable data. A restore verifies the snapshot first."""
     step = f"{runbook(origin)} --from SNAPSHOT"
     if lab := _managed_lab(origin):
-        step = f"labtool etcd restore {lab.name} SNAPSHOT --keep"
+        step = f"labtool etcd restore {lab.name} SNAPSHOT"
     return f"keep every data directory; if you have a snapshot: {step}"
 
 
@@ -107,7 +107,7 @@ def _replacement(origin: Origin, evidence: DataEvidence) -> str:
 
 
 def _restore_command(lab: Topology) -> str:
-    return f"labtool etcd snapshot {lab.name} FILE && labtool etcd restore {lab.name} FILE --keep"
+    return f"labtool etcd snapshot {lab.name} FILE && labtool etcd restore {lab.name} FILE"
 
 
 def _recovery(origin: Origin, evidence: DataEvidence) -> str:

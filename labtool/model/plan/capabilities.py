@@ -60,7 +60,7 @@ UNSUPPORTED: dict[str, dict[Feature, tuple[str, str]]] = {
         # A load would overwrite the lab's keys while its cluster keeps running.
         "loads": (
             "lab {lab} now runs on SSH hosts, but the save is from a container lab",
-            "labtool delete {lab} --keep-saves, then retry",
+            "labtool delete {lab}, then retry",
         ),
         "packages": (
             "lab {lab} runs on SSH hosts, whose apt sources labtool does not manage",

@@ -1,8 +1,8 @@
 """Implements `labtool etcd replace`, which replaces an etcd member with a new one on its node.
 
-This repairs a member whose data is corrupt or has diverged. The member and its data are removed. It
-is then added again as a learner, and promoted once it has caught up. If the node is lost too,
-labtool.operations.nodes.remove replaces the whole node instead.
+This repairs a member whose data is corrupt or has diverged. The member is removed, and its data is
+moved aside. It is then added again as a learner, and promoted once it has caught up. If the node is
+lost too, labtool.operations.nodes.remove replaces the whole node instead.
 """
 
 from __future__ import annotations
@@ -17,21 +17,21 @@ from labtool.model.plan.topology import Topology
 from labtool.model.state import lab, operations
 from labtool.model.state.operations import OperationKind
 from labtool.operations import power
+from labtool.operations.etcd import old_data
 from labtool.operations.etcd.backup.restore_steps import RestoreSteps
 from labtool.operations.nodes import retire, voter_change
 from labtool.operations.nodes.add import JoinState, join_state, prepare_etcd_for_join, promote
 from labtool.operations.nodes.change import ChangeContext, lock_lab, run_playbook, save_keys
 
-KEPT_DATA = f"{ETCD_DATA}/member-before-"
 _REQUIRE_EXIT = "! pidof etcd || { echo 'etcd did not exit'; exit 1; }"
-_DELETE_DATA = f"rm -rf {ETCD_DATA}/member"
 _MOVE_DATA_ASIDE = (
-    f"[ ! -e {ETCD_DATA}/member ] || mv -T {ETCD_DATA}/member {KEPT_DATA}$(date -u +%Y%m%dT%H%M%SZ)"
+    f"[ ! -e {ETCD_DATA}/member ] || "
+    f"mv -T {ETCD_DATA}/member {old_data.PREFIX}$(date -u +%Y%m%dT%H%M%SZ)"
 )
 
 
-def replace(topology: Topology, work: ChangeContext, name: str, *, keep: bool = False) -> Node:
-    """Replace a member, or resume an interrupted replacement. `keep` moves its data aside.
+def replace(topology: Topology, work: ChangeContext, name: str) -> Node:
+    """Replace a member, or resume an interrupted replacement.
 
     Returns:
         The member's node.
@@ -44,17 +44,15 @@ def replace(topology: Topology, work: ChangeContext, name: str, *, keep: bool = 
     with lock_lab(topology, work.console, allowed=(OperationKind.MEMBER,)) as current:
         quorum.reject_if_lost(current)
         node = _replaceable_node(current, work, name)
-        if interrupted := operations.find(current.name, OperationKind.MEMBER):
-            keep = keep or bool(interrupted.data.get("keep"))
         save_keys(work, current, node.role)
         prepare_etcd_for_join(work, current, node)
-        operations.record(current.name, OperationKind.MEMBER, {"member": name, "keep": keep})
+        operations.record(current.name, OperationKind.MEMBER, {"member": name})
         etcd = Etcd(work.provider, current, exclude=name)
         has_data = retire.has_data(work.provider, current, node)
         # A learner with data is already the new member, which an interrupted run has added.
         if join_state(etcd.find_member(node), data=has_data) is not JoinState.LEARNER:
             with work.console.step(f"Remove etcd member {name}"):
-                remove_member(work, current, node, etcd, keep=keep)
+                remove_member(work, current, node, etcd)
             etcd.add_learner(node)
         updated = with_current_initial_cluster(current, node)
         lab.save(updated)
@@ -90,10 +88,8 @@ def _replaceable_node(topology: Topology, work: ChangeContext, name: str) -> Nod
     return node
 
 
-def remove_member(
-    work: ChangeContext, topology: Topology, node: Node, etcd: Etcd, *, keep: bool
-) -> None:
-    """Stop a member, remove it from the member list if it is listed, and delete or move its data.
+def remove_member(work: ChangeContext, topology: Topology, node: Node, etcd: Etcd) -> None:
+    """Stop a member, remove it from the member list if it is listed, and move its data aside.
 
     The API server on the same node uses only this member. It stops first, so that the load
     balancers take it out of rotation.
@@ -106,8 +102,7 @@ def remove_member(
         etcd.remove(member)
     if not stop_first:
         retire.stop_member(work.provider, topology, node)
-    removal = _MOVE_DATA_ASIDE if keep else _DELETE_DATA
-    RestoreSteps(topology, work.provider).run(node, f"{_REQUIRE_EXIT}; {removal}")
+    RestoreSteps(topology, work.provider).run(node, f"{_REQUIRE_EXIT}; {_MOVE_DATA_ASIDE}")
 
 
 def with_current_initial_cluster(topology: Topology, node: Node) -> Topology:

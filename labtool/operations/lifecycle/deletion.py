@@ -1,4 +1,4 @@
-"""Deletes a lab and everything that it created."""
+"""Deletes a lab and everything that it created, except its saves and snapshots."""
 
 from __future__ import annotations
 
@@ -10,6 +10,7 @@ from labtool.console import Console, Step
 from labtool.errors import AnsibleError, LabBusyError, LabtoolError, UsageError
 from labtool.model.plan.topology import Topology
 from labtool.model.state import lab, operations
+from labtool.operations.saves import catalog
 from labtool.provision.ansible import inventory
 from labtool.provision.ansible.playbook import Playbook
 from labtool.provision.providers import Provider
@@ -43,6 +44,7 @@ def delete(
             paths.admin_kubeconfig(name), f"labtool-{name}"
         ):
             warnings.append(f"other clusters in the lab's kubeconfig were saved to {backup}")
+        catalog.outlive(name)
         lab.delete_state(name)
     for lock in (f".{name}.lock", f".{name}.verify.lock"):
         (paths.labs_dir() / lock).unlink(missing_ok=True)

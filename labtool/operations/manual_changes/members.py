@@ -46,7 +46,7 @@ def rejoin(topology: Topology, context: ChangeContext, scan: Scan) -> Topology:
     # etcd accepts no new member while another one is unreachable.
     for node in joining:
         with context.console.step(f"Reset etcd member {node.name}"):
-            remove_member(context, topology, node, etcd, keep=True)
+            remove_member(context, topology, node, etcd)
     for index, member in enumerate(joining):
         topology = _with_initial_cluster(topology, member, joining_later=joining[index + 1 :])
         node = topology.node(member.name)

@@ -130,7 +130,7 @@ def import_save(file: Path, console: Console, *, replace: bool = False) -> Save:
     with console.step(f"Read {file.name}") as step, open_save(file) as (save, tar):
         step.update(f"save {save.name} of lab {save.lab}, {save.size / 1e6:.0f} MB")
         Rule.HOST_PATH.require(*host_paths(save.topology.spec))
-        if not _is_already_imported(save, replace=replace):
+        if not _is_already_imported(save, console, replace=replace):
             require_disk_space(paths.private_dir(paths.state_dir()), save.size, "the save")
             with catalog.new_save(save.lab, save.name) as directory:
                 extract(tar, save.kept, directory, step.update)
@@ -190,7 +190,7 @@ def read_member(archive: Path, name: str) -> bytes:
         return stream.read() if stream else b""
 
 
-def _is_already_imported(save: Save, *, replace: bool) -> bool:
+def _is_already_imported(save: Save, console: Console, *, replace: bool) -> bool:
     """Return whether an identical save is already stored.
 
     Raises:
@@ -201,6 +201,9 @@ def _is_already_imported(save: Save, *, replace: bool) -> bool:
     existing = next((s for s in catalog.saves(save.lab) if s.name == save.name), None)
     if existing and existing.kept == save.kept:
         return True
+    if catalog.has_outlived(save.lab, save.name):
+        catalog.free_name(save.lab, save.name, console.warn)
+        return False
     raise UsageError(
         f"lab {save.lab} already has a different save named {save.name!r}",
         next_step=f"labtool saves delete {save.lab} {save.name}, then retry",

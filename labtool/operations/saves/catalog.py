@@ -2,12 +2,14 @@
 
 A save is a directory that contains `save.json`, an archive of the lab's state directory and one
 archive per node. It is renamed into place once everything is on disk, so an incomplete save is
-never visible.
+never visible. Saves outlive their lab, and so do the etcd snapshots of its upgrades, which are
+files beside them.
 """
 
 from __future__ import annotations
 
 import datetime as dt
+import itertools
 import json
 import os
 import shutil
@@ -30,6 +32,8 @@ METADATA_FILE = "save.json"
 STATE_ARCHIVE = "state.tar"
 # An empty file in the directory of a save that may come from someone else.
 IMPORTED_MARKER = "imported"
+# An empty file in the directory of a save whose lab has been deleted since.
+_OUTLIVED_MARKER = "lab-deleted"
 NAME_RULE = (
     "at most 63 letters, digits, hyphens, dots and underscores, starting with a letter or digit"
 )
@@ -303,8 +307,69 @@ def remove(lab: str, name: str) -> None:
 
 
 def remove_all(lab: str) -> None:
-    """Remove every save of a lab."""
+    """Remove every save and snapshot of a lab."""
     shutil.rmtree(lab_saves_dir(lab), ignore_errors=True)
+
+
+def outlive(lab: str) -> None:
+    """Keep the saves and snapshots of a lab that is about to be deleted."""
+    rescue_snapshots(lab)
+    for name in names(lab):
+        (save_dir(lab, name) / _OUTLIVED_MARKER).touch(mode=0o600)
+
+
+def has_outlived(lab: str, name: str) -> bool:
+    """Return whether a save is from a lab that was deleted, even if a new one has its name."""
+    return (save_dir(lab, name) / _OUTLIVED_MARKER).exists()
+
+
+def free_name(lab: str, name: str, warn: Callable[[str], None]) -> None:
+    """Rename a deleted lab's save, so that a new lab of the same name can use the save's name."""
+    if not has_outlived(lab, name):
+        return
+    candidates = (f"{name[:55]}-{number}" for number in itertools.count(1))
+    new_name = next(other for other in candidates if not save_dir(lab, other).exists())
+    save_dir(lab, name).rename(save_dir(lab, new_name))
+    warn(f"the save {name} of the deleted lab {lab} is now named {new_name}")
+
+
+def snapshots_dir(lab: str) -> Path:
+    """Create and return the directory for the etcd snapshots of a lab's upgrades."""
+    paths.private_dir(lab_saves_dir(lab).parent)
+    return paths.private_dir(lab_saves_dir(lab))
+
+
+def _former_snapshots_dir(lab: str) -> Path:
+    """Return where earlier releases stored snapshots. `delete` and `load` remove its parent."""
+    return paths.lab_dir(lab) / "snapshots"
+
+
+def snapshots(lab: str) -> list[Path]:
+    """Return the etcd snapshots of a lab, sorted by name."""
+    directories = (_former_snapshots_dir(lab), lab_saves_dir(lab))
+    files = {f.name: f for directory in directories for f in directory.glob("*.db") if f.is_file()}
+    return [files[name] for name in sorted(files)]
+
+
+def labs_with_snapshots() -> list[str]:
+    """Return the names of all labs that have snapshots, including deleted labs."""
+    directories = (*paths.labs_dir().glob("[!.]*"), *paths.state_dir().glob("saves/*"))
+    return sorted({directory.name for directory in directories if snapshots(directory.name)})
+
+
+def rescue_snapshots(lab: str) -> None:
+    """Move the snapshots of earlier releases, and their keys, out of the lab's state directory."""
+    for file in _former_snapshots_dir(lab).glob("*.db*"):
+        if not (target := snapshots_dir(lab) / file.name).exists():
+            shutil.move(file, target)
+
+
+def remove_snapshot(lab: str, name: str) -> None:
+    """Remove a snapshot and its keys."""
+    for directory in (_former_snapshots_dir(lab), lab_saves_dir(lab)):
+        for file in (name, f"{name}.keys"):
+            (directory / file).unlink(missing_ok=True)
+    _remove_if_empty(lab)
 
 
 def _finish_replacements(saves_dir: Path) -> None:

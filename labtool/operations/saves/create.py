@@ -46,6 +46,8 @@ def save_lab(topology: Topology, console: Console, name: str, *, replace: bool) 
     # The lock also rejects unfinished operations, whose remaining steps a save cannot capture.
     with operations.lock(topology.name):
         lab.require_keys(topology)
+        if not replace:
+            catalog.free_name(topology.name, name, console.warn)
         if catalog.save_dir(topology.name, name).exists() and not replace:
             raise UsageError(
                 f"lab {topology.name} already has a save named {name!r}",

@@ -26,7 +26,7 @@ from labtool.operations.saves.archive import BoundedHeader
 from labtool.operations.saves.catalog import Save
 
 # These directories record this host's history, such as logs, which a load does not undo.
-_EXCLUDED = frozenset({"logs", "ansible", "cp"})
+_EXCLUDED = frozenset({"logs", "ansible", "cp", "snapshots"})
 _INVALID = (tarfile.TarError, OSError, ValueError, OverflowError, KeyError, TypeError, UsageError)
 
 
@@ -74,6 +74,7 @@ def unpack(save: Save) -> None:
     operations.record(staging.name, OperationKind.LOAD, save.name)
     if (target / "logs").is_dir():
         shutil.copytree(target / "logs", staging / "logs")
+    catalog.rescue_snapshots(save.lab)
     if target.exists():
         target.rename(old)
     staging.rename(target)

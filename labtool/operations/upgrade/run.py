@@ -28,11 +28,11 @@ from labtool.model.state import lab, operations
 from labtool.operations.etcd.backup import snapshot
 from labtool.operations.manual_changes import keys
 from labtool.operations.reproduce import record as contents_record
+from labtool.operations.saves import catalog
 from labtool.operations.upgrade import node_steps
 from labtool.operations.upgrade.node_steps import UpgradeContext
 from labtool.operations.upgrade.plan import StepKind, UpgradeStep, batches, steps
 from labtool.operations.upgrade.record import Record
-from labtool.paths import private_dir
 from labtool.provision.ansible import inventory
 from labtool.provision.artifacts.container_images.images import images
 from labtool.provision.artifacts.node import node_archive
@@ -200,12 +200,12 @@ def _run_step(
 
 
 def _snapshot(context: UpgradeContext) -> Path:
-    """Save a verified etcd snapshot in the state directory (docs/etcd/backup.md).
+    """Save a verified etcd snapshot beside the lab's saves (docs/etcd/backup.md).
 
     Raises:
         LabtoolError: verification failed, so there would be no way to roll back.
     """
-    directory = private_dir(lab.state(context.before) / "snapshots")
+    directory = catalog.snapshots_dir(context.before.name)
     timestamp = time.strftime("%Y%m%d-%H%M%S")
     file = directory / f"before-{context.after.versions.kubernetes}-{timestamp}.db"
     etcd = target.of_lab(context.before, context.provider)

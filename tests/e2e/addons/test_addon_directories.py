@@ -152,10 +152,10 @@ def test_bundle_carries_own_addons_image_and_a_save_that_needs_no_directory(lab,
     lab.run("save", "first")
     bundle = str(shop / "class.bundle")
     lab.cli.run("bundle", "create", bundle, "--save", f"{lab.name}/first", timeout=1800)
-    lab.delete()  # and its saves
+    lab.run("delete", "--yes", "--delete-saves")
     docker_cli("rmi", IMAGE)
     (shop / "shop").rename(shop / "moved")
-    lab.cli.run("bundle", "load", bundle, timeout=1800)
+    lab.cli.run("bundle", "load", bundle, "--yes", timeout=1800)
     docker_cli("image", "inspect", IMAGE)
     lab.run("load", "first", "--yes", timeout=600)
     assert {row["id"] for row in lab.verified("addon")} == IDS

@@ -98,7 +98,7 @@ def test_advice_recovers_from_a_rack_failure(ha_lab, tmp_path):
             result = ha_lab.cli.run(*command.split(), code=1)
             output = result.out or result.err
             assert "quorum is LOST" in output.splitlines()[0]
-            assert f"labtool etcd recover {name} --keep" in output
+            assert f"labtool etcd recover {name}" in output
         for command in ("status", "diagram", "diff"):
             assert "lost its quorum" in ha_lab.run(command, code=None).out.splitlines()[0]
         follow_status(ha_lab, tmp_path, "etcd recover")

@@ -90,7 +90,7 @@ def test_bundle_carries_the_images_listed_in_lab_yaml(lab, build, tmp_path):
     config = ("-f", str(tmp_path / "lab.yaml"))
     lab.cli.run("bundle", "create", str(bundle), *config, timeout=900)
     docker_cli("rmi", image)
-    lab.cli.run("bundle", "load", str(bundle), timeout=900)
+    lab.cli.run("bundle", "load", str(bundle), "--yes", timeout=900)
     bundle.unlink()
     configure(lab, *config)
     run(lab, image)
@@ -102,11 +102,11 @@ def test_a_preloaded_image_without_a_tag_runs_offline(lab, build):
     configure(lab, *config)
     assert run(lab, image) == "Always"
     lab.verified("PORTS-KNOWN")
-    configure(lab)
+    configure(lab, "--unset=images")
     lab.verified("PORTS-KNOWN")
     configure(lab, *config)  # the resolver's socket must listen again
     run(lab, image)
-    configure(lab)
+    configure(lab, "--unset=images")
 
 
 def test_plain_http_setting_lets_nodes_pull_from_an_http_registry(lab, busybox):

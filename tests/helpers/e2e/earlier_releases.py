@@ -47,7 +47,7 @@ def offline_with_bundle(old_lab: Lab, cli: CommandLine, directory: Path) -> Comm
     closed = f"http://127.0.0.1:{free_port()}"
     proxies = (f"http_proxy={closed}", f"https_proxy={closed}", "no_proxy=", "GOPROXY=off")
     offline = CommandLine(cli.home, directory / "cache", ("env", *proxies, *cli.command))
-    loaded = offline.run("bundle", "load", bundle, timeout=1800)
+    loaded = offline.run("bundle", "load", bundle, "--yes", timeout=1800)
     # Every bundle gets this one warning. Another would mean that it lacks artifacts.
     assert "can run commands as you" in loaded.err, loaded
     assert loaded.err.count("warning") == 1, loaded

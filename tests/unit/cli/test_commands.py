@@ -304,16 +304,16 @@ def test_another_users_lab_is_listed_but_deleted_only_with_the_others_option(
 def test_deleting_another_users_lab_keeps_own_saves_of_that_name(
     engine: DiskProvider, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The saves belong to an earlier lab that was deleted with --keep-saves."""
+    """The saves belong to an earlier lab of that name."""
     save_file = catalog.save_dir("1-node", "whole") / catalog.METADATA_FILE
     save_file.parent.mkdir(parents=True)
     save_file.touch()
     monkeypatch.setattr(lifecycle, "delete", lambda *_, **__: None)
     engine.foreign_labs = {"1-node": (BOB, plan("1-node"))}
-    assert run(monkeypatch, "delete", "1-node", "--others", "--yes") == 0
+    assert run(monkeypatch, "delete", "1-node", "--others", "--delete-saves", "--yes") == 0
     assert save_file.exists()
     engine.own_labs = [plan("1-node")]
-    assert run(monkeypatch, "delete", "1-node", "--yes") == 0
+    assert run(monkeypatch, "delete", "1-node", "--delete-saves", "--yes") == 0
     assert not save_file.exists()
 
 

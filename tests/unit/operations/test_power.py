@@ -26,4 +26,4 @@ def test_timeout_that_names_a_lost_quorum_is_still_a_timeout(monkeypatch):
     monkeypatch.setattr(quorum, "inspect_cluster", lambda _: cluster_status(survivor, *down))
     with pytest.raises(WaitTimeoutError, match="quorum is LOST") as error:
         power.wait_ready(LAB, Console(quiet=True))
-    assert "labtool etcd recover lab --keep" in error.value.next_step
+    assert "labtool etcd recover lab" in error.value.next_step

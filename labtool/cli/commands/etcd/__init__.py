@@ -17,5 +17,5 @@ def command() -> None:
 
     Commands use a lab by default. For another cluster, status, check, snapshot, defrag and alarm
     take --endpoints with --cacert, --cert and --key, and check and recover take --inventory.
-    restore and replace work only on labs. drill runs on a lab, or on temporary processes.
+    restore, replace and old-data work only on labs. drill runs on a lab, or on temporary processes.
     """

@@ -1,14 +1,19 @@
-"""The confirmation prompt and final report shared by `etcd restore` and `etcd recover`."""
+"""The confirmation prompt and final report shared by the commands that replace etcd's data."""
 
 from __future__ import annotations
 
 from pathlib import Path
+
+import click
 
 from labtool.console import Console
 from labtool.model.plan.topology import Topology
 from labtool.operations.etcd import executables
 from labtool.operations.etcd.backup import database_copy
 from labtool.operations.etcd.backup.restore import RestoreResult
+
+# The old data is always kept, so the option has no effect.
+keep_option = click.option("--keep", is_flag=True, hidden=True, expose_value=False)
 
 
 def warn_if_database_copy(console: Console, topology: Topology, file: Path | None) -> None:
@@ -19,7 +24,16 @@ def warn_if_database_copy(console: Console, topology: Topology, file: Path | Non
 
 def ask(console: Console, lab: str, source: str, *, yes: bool) -> None:
     """Ask for confirmation before etcd's data is replaced."""
-    console.confirm(f"Replace the etcd data of lab {lab} with {source}?", yes=yes)
+    change = f"the etcd data of lab {lab} with {source}"
+    console.confirm(f"Replace {change}? The old data stays on the nodes.", yes=yes)
+    if yes:
+        console.info(f"Replacing {change}.")
+
+
+def report_old_data(console: Console, lab: str, location: str) -> None:
+    """Print where the replaced data is, and how to remove it."""
+    command = f"labtool etcd old-data {lab} --delete"
+    console.info(f"The old data is in {location}. To delete it: {command}")
 
 
 def report(console: Console, lab: str, restored: RestoreResult) -> None:
@@ -30,6 +44,5 @@ def report(console: Console, lab: str, restored: RestoreResult) -> None:
         f"Restored lab {lab} from {plan.source}: {plan.keys} keys, revision {plan.revision}. "
         f"The API was unavailable for {restored.downtime:.0f} s of this run."
     )
-    if restored.old_data:
-        console.info(f"The old data is in {restored.old_data} on each member.")
+    report_old_data(console, lab, f"{restored.old_data} on each member")
     console.info(f"next: labtool verify {lab}")

@@ -14,7 +14,7 @@ from labtool.errors import LabtoolError, UsageError
 from labtool.etcd.runbook import choices, cluster, decision, document, rehearsal
 from labtool.operations.etcd.backup import recover
 
-_LAB_OPTIONS = ("keep", "yes")
+_LAB_OPTIONS = ("yes",)
 _RUNBOOK_OPTIONS = ("use", "gone", "replace", "work_dir", "drill", "snapshot", "json")
 
 
@@ -31,7 +31,7 @@ Examples:
 @click.option(
     "--from", "file", type=FILE, help="Recover a lab from a snapshot, or compare it in a runbook."
 )
-@click.option("--keep", is_flag=True, help="Keep the old data on a lab's nodes.")
+@_confirm.keep_option
 @click.option("-y", "--yes", is_flag=True, help="Do not ask for confirmation.")
 @_inventory.options
 @click.option("--gone", multiple=True, metavar="NODE", help="Confirm that NODE is gone for good.")
@@ -46,7 +46,8 @@ def command(console: Console, /, name: str | None, **options: Any) -> None:
     """Recover a lab from quorum loss, or write a recovery runbook.
 
     In a lab, stopped nodes are started first. If that restores quorum, no data is lost. Otherwise,
-    all members are recreated from the most recent surviving data, or from FILE.
+    all members are recreated from the most recent surviving data, or from FILE. The old data stays
+    on the nodes (see `labtool etcd old-data`).
 
     With --inventory, the cluster is only read. The runbook has the commands to paste on each node,
     and a way back. For a healthy cluster, it restores a backup. See docs/etcd/runbook.md.
@@ -70,7 +71,6 @@ def _recover_lab(console: Console, name: str | None, options: dict[str, Any]) ->
     _confirm.warn_if_database_copy(console, topology, options["file"])
     request = recover.RecoveryOptions(
         options["file"],
-        options["keep"],
         lambda source: _confirm.ask(console, topology.name, source, yes=options["yes"]),
     )
     restored = recover.recover(topology, provider, console, request)

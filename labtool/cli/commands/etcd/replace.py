@@ -7,9 +7,11 @@ import time
 import click
 
 from labtool.cli.commands import _labs
+from labtool.cli.commands.etcd import _confirm
 from labtool.cli.commands.node import SYNC_SECONDS
 from labtool.console import Console
 from labtool.errors import UsageError
+from labtool.operations.etcd import old_data
 
 
 @click.command(
@@ -23,7 +25,7 @@ Examples:
 If the node is lost too, use: labtool node replace""",
 )
 @click.argument("args", metavar="[LAB] MEMBER", nargs=-1)
-@click.option("--keep", is_flag=True, help="Keep the old data on the node.")
+@_confirm.keep_option
 @click.option("-y", "--yes", is_flag=True, help="Do not ask for confirmation.")
 @click.option(
     "--timeout",
@@ -33,15 +35,13 @@ If the node is lost too, use: labtool node replace""",
     help="Wait this many seconds for the new member to catch up.",
 )
 @click.pass_obj
-def command(
-    console: Console, /, args: tuple[str, ...], *, keep: bool, yes: bool, timeout: float
-) -> None:
+def command(console: Console, /, args: tuple[str, ...], *, yes: bool, timeout: float) -> None:
     """Replace an etcd member with a new one on the same node.
 
-    Removes the member and its data, adds a learner, and promotes it once it has caught up. All
-    other members must be healthy. If interrupted, rerun the command to resume.
+    Removes the member, moves its data aside, adds a learner, and promotes it once it has caught
+    up. All other members must be healthy. If interrupted, rerun the command to resume.
     """
-    from labtool.operations.etcd.replace import KEPT_DATA, replace  # noqa: PLC0415 - slow to import
+    from labtool.operations.etcd.replace import replace  # noqa: PLC0415 - slow to import
     from labtool.operations.nodes.change import ChangeContext  # noqa: PLC0415 - as above
 
     usage = "labtool etcd replace LAB MEMBER"
@@ -49,14 +49,12 @@ def command(
     if len(rest) != 1:
         raise UsageError("expected exactly one MEMBER", next_step=usage)
     name = topology.node_name(rest[0])
-    outcome = "moved aside" if keep else "deleted"
-    question = f"Replace etcd member {name} in lab {topology.name}? Its data will be {outcome}."
+    question = f"Replace etcd member {name} in lab {topology.name}? Its data will be moved aside."
     console.confirm(question, yes=yes)
     started = time.monotonic()
-    replace(topology, ChangeContext(provider, console, timeout), name, keep=keep)
+    replace(topology, ChangeContext(provider, console, timeout), name)
     console.info(
         f"Lab {topology.name}: replaced etcd member {name} ({time.monotonic() - started:.1f} s)."
     )
-    if keep:
-        console.info(f"Any old data is in {KEPT_DATA}* on {name}.")
+    _confirm.report_old_data(console, topology.name, f"{old_data.PREFIX}* on {name}")
     console.info(f"next: labtool etcd check {topology.name}")

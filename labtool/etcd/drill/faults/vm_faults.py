@@ -210,8 +210,8 @@ def _damage(log: str) -> str:
 
 def _recovery(target: Target, damaged: Sequence[str], *, has_quorum: bool) -> str:
     if not has_quorum:
-        return f"{target.command('recover --keep')}, or add --from FILE to use a snapshot"
+        return f"{target.command('recover')}, or add --from FILE to use a snapshot"
     if damaged:
         return quorum.repair(inspect_cluster(target), damaged)
     # The API servers have cached revisions that no longer exist. A restore restarts them.
-    return f"{target.command('snapshot FILE')} && {target.command('restore FILE --keep')}"
+    return f"{target.command('snapshot FILE')} && {target.command('restore FILE')}"

@@ -1,10 +1,10 @@
 """Implements `labtool etcd recover`, which brings a lab's etcd back after quorum loss.
 
 Stopped nodes are started first, because their data makes a recovery without loss possible. If there
-is still no quorum, or only a quorum of members that started empty, every member is rebuilt from a
-surviving member's data with the steps in labtool.operations.etcd.backup.restore. The members get
-new IDs, and all old members stop before the first new one starts, so two clusters never run at
-once.
+is still no quorum, or only a quorum of members that started empty, every member is rebuilt from the
+newest data, running or not, with the steps in labtool.operations.etcd.backup.restore. The members
+get new IDs, and all old members stop before the first new one starts, so two clusters never run at
+once. The old data always stays on the nodes.
 
 A survivor keeps only the entries that it knew to be committed. It may hold a write that was
 acknowledged just before the failure without knowing that it was committed, because the leader
@@ -14,13 +14,15 @@ so does --force-new-cluster (etcd, server/etcdserver/bootstrap.go, bootstrapRaft
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack
 from dataclasses import dataclass, replace
 from pathlib import Path
 
 from labtool.clients.etcd import quorum, standalone, target
+from labtool.clients.etcd.client import Client
 from labtool.clients.etcd.cluster_status import ClusterStatus, MemberStatus, inspect_cluster
+from labtool.clients.etcd.responses import Status
 from labtool.clients.etcd.target import Target
 from labtool.console import Console
 from labtool.errors import CommandError, LabtoolError
@@ -33,9 +35,12 @@ from labtool.operations.etcd.backup import restore_state as plans
 from labtool.operations.etcd.backup.restore import (
     COMPATIBLE_OPERATIONS,
     RestoreResult,
+    describe_source,
+    discarding_copy_on_failure,
     execute,
     prepare,
     restore_locked,
+    revisions,
     start_nodes,
     with_old_ids,
 )
@@ -56,12 +61,10 @@ class RecoveryOptions:
 
     Attributes:
         file: the snapshot to recover from, or None to use a surviving member's data.
-        keep: whether to leave the old data on the nodes afterwards.
         confirm: called with a description of the data source before anything is replaced.
     """
 
     file: Path | None
-    keep: bool
     confirm: Callable[[str], None]
 
 
@@ -78,7 +81,7 @@ def recover(
         etcd = target.of_lab(topology, provider)
         started = start_nodes(topology, provider, console)
         if plans.read(topology):  # an earlier restore or recovery was interrupted
-            return restore_locked(topology, provider, console, options.file, keep=options.keep)
+            return restore_locked(topology, provider, console, options.file, keep=True)
         seconds = REJOIN_SECONDS if started else GRACE_SECONDS
         cluster = _wait_for_quorum(etcd, console, seconds * topology.patience)
         if _has_usable_quorum(cluster):
@@ -89,24 +92,50 @@ def recover(
             quorum.require(cluster)  # etcd may be serving other clients
         console.info("\n".join(quorum.describe(cluster, advise=False)))
 
-        survivor = _best_survivor(cluster)
-        source = _describe_source(options.file, survivor)
-        options.confirm(source + _discarded_data_note(cluster))
         steps = RestoreSteps(topology, provider)
-        file = options.file or _snapshot_survivor(steps, cluster, console)
-        # A data directory that etcd could not start with may be newer than the chosen one.
-        is_from_data_directory = not options.file and not survivor
-        keep = options.keep or is_from_data_directory
-        plan = prepare(topology, file, source, console, cluster, provider=provider, keep=keep)
+        with discarding_copy_on_failure(topology):
+            plan = _prepare(steps, cluster, console, options)
         return execute(etcd, steps, with_old_ids(plan, cluster), console)
 
 
-def _describe_source(file: Path | None, survivor: MemberStatus | None) -> str:
-    if file:
-        return str(file)
-    if survivor:
-        return f"the data of {survivor.name}"
-    return "the newest data directory on the nodes"
+def _prepare(
+    steps: RestoreSteps, cluster: ClusterStatus, console: Console, options: RecoveryOptions
+) -> plans.RestoreState:
+    """Select the data, have the user confirm it, and test it."""
+
+    def test(file: Path, source: str) -> plans.RestoreState:
+        return prepare(
+            steps.topology, file, source, console, cluster, provider=steps.provider, keep=True
+        )
+
+    def confirm(source: str, revision: int) -> None:
+        options.confirm(describe_source(source, revision, known) + _separate_cluster_note(cluster))
+
+    known = revisions(cluster)
+    down = [node for node in steps.topology.etcd_members if node.name not in known]
+    if options.file:
+        plan = test(options.file, str(options.file))
+        known |= {node.name: status.revision for node, _, status in _replay(steps, down, console)}
+        confirm(plan.source, plan.snapshot_revision)
+        return plan
+    file, survivor = plans.snapshot_path(steps.topology), _best_survivor(cluster)
+    if not (survivor and survivor.status):
+        source = "the newest data directory on the nodes"
+        options.confirm(source)
+        _stop_and_snapshot_newest(steps, file, console)
+        return test(file, source)
+    # The only running member may lag behind one that is down.
+    newest = survivor.name
+    for node, client, status in _replay(steps, down, console):
+        known[node.name] = status.revision
+        if status.cluster == survivor.status.cluster and status.revision > known[newest]:
+            newest = node.name
+            _save(client, file)
+    confirm(f"the data of {newest}", known[newest])
+    if newest == survivor.name:
+        with console.step(f"Take a snapshot of {newest}"):
+            snapshot_check.save(cluster.target, survivor, file)
+    return test(file, f"the data of {newest}")
 
 
 def _wait_for_quorum(etcd: Target, console: Console, seconds: float) -> ClusterStatus:
@@ -170,8 +199,8 @@ def _split_brain_advice(etcd: Target, own_names: str, rival_names: str) -> str:
     topology = etcd.topology
     is_single_member = "," not in own_names
     if topology and topology.supports("node changes") and is_single_member:
-        replace_command = etcd.command(f"replace {own_names} --keep")
-        restore_command = etcd.command("restore FILE --keep")
+        replace_command = etcd.command(f"replace {own_names}")
+        restore_command = etcd.command("restore FILE")
         return (
             f"take a snapshot of each cluster. Then, to keep the data of {rival_names}: "
             f"{replace_command}; "
@@ -179,7 +208,7 @@ def _split_brain_advice(etcd: Target, own_names: str, rival_names: str) -> str:
         )
     return (
         f"{etcd.single_endpoint('URL').command('snapshot FILE')} on a member with the correct "
-        f"data, then {etcd.command('restore FILE --keep')}"
+        f"data, then {etcd.command('restore FILE')}"
     )
 
 
@@ -196,10 +225,10 @@ def _missing_member_advice(cluster: ClusterStatus) -> list[str]:
     return lines
 
 
-def _discarded_data_note(cluster: ClusterStatus) -> str:
-    """Return a warning suffix if the recovery would discard a second working cluster's data."""
+def _separate_cluster_note(cluster: ClusterStatus) -> str:
+    """Return a suffix if the recovery would also replace a second working cluster's data."""
     names = [s.name for s in cluster.foreign if s.linear.succeeded]
-    return f" (discards the data of the separate cluster on {', '.join(names)})" if names else ""
+    return f" (also replaces the separate cluster on {', '.join(names)})" if names else ""
 
 
 def _best_survivor(cluster: ClusterStatus) -> MemberStatus | None:
@@ -209,57 +238,59 @@ def _best_survivor(cluster: ClusterStatus) -> MemberStatus | None:
     ).most_recent
 
 
-def _snapshot_survivor(steps: RestoreSteps, cluster: ClusterStatus, console: Console) -> Path:
-    """Save a snapshot of the newest surviving data in the state directory, and return its path.
-
-    Raises:
-        LabtoolError: no node has any data.
-    """
-    file = plans.snapshot_path(steps.topology)
-    if survivor := _best_survivor(cluster):
-        with console.step(f"Take a snapshot of {survivor.name}"):
-            snapshot_check.save(cluster.target, survivor, file)
-        return file
-    with console.step("Stop the control plane and etcd"):
-        steps.stop_control_plane()
-        steps.stop_etcd()
-    with console.step("Replay a copy of each member's data") as step:
-        step.update(f"{_snapshot_newest_data(steps, file, console)} has the newest data")
-    return file
-
-
-def _snapshot_newest_data(steps: RestoreSteps, file: Path, console: Console) -> str:
-    """Start a copy of each member's data standalone, and snapshot the most recent one.
-
-    Returns:
-        The name of the member whose data was used.
-    """
-    binaries = executables.find(steps.topology)
-    newest: Node | None = None
-    positions = {}
-    for node in steps.topology.etcd_members:
-        with scratch.directory() as directory, ExitStack() as running:
+def _replay(
+    steps: RestoreSteps, nodes: Sequence[Node], console: Console
+) -> Iterator[tuple[Node, Client, Status]]:
+    """Start a copy of each node's data as a standalone member, if the node has any."""
+    for node in nodes:
+        with (
+            console.step(f"Replay a copy of the data of {node.name}") as step,
+            scratch.directory() as directory,
+            ExitStack() as running,
+        ):
             if not steps.fetch_data(node, directory):
+                step.update("it has none")
                 continue
-            member = standalone.serving(binaries.etcd, directory, directory, "--force-new-cluster")
+            etcd = executables.find(steps.topology).etcd
+            member = standalone.serving(etcd, directory, directory, "--force-new-cluster")
             try:
                 client = running.enter_context(member)
             except CommandError:
                 console.warn(f"skipping {node.name}: etcd does not start with a copy of its data")
                 continue
             status = client.status()
-            positions[node.name] = recovery_rules.Position(
-                status.term, status.applied, status.revision, committed=status.revision
-            )
-            if recovery_rules.newest(positions) == node.name:
-                newest = node
-                file.unlink(missing_ok=True)
-                file.touch(mode=0o600)
-                with file.open("wb") as stream:
-                    client.snapshot(stream)
-    if newest is None:
+            step.update(f"revision {status.revision}")
+            yield node, client, status
+
+
+def _save(client: Client, file: Path) -> None:
+    file.unlink(missing_ok=True)
+    file.touch(mode=0o600)
+    with file.open("wb") as stream:
+        client.snapshot(stream)
+
+
+def _stop_and_snapshot_newest(steps: RestoreSteps, file: Path, console: Console) -> None:
+    """Stop all members, and save a snapshot of the most recent data directory.
+
+    Raises:
+        LabtoolError: no node has any data.
+    """
+    with console.step("Stop the control plane and etcd"):
+        steps.stop_control_plane()
+        steps.stop_etcd()
+    positions = {}
+    newest = ""
+    for node, client, status in _replay(steps, steps.topology.etcd_members, console):
+        positions[node.name] = recovery_rules.Position(
+            status.term, status.applied, status.revision, committed=status.revision
+        )
+        if recovery_rules.newest(positions) == node.name:
+            newest = node.name
+            _save(client, file)
+    if not newest:
         raise LabtoolError(
             f"no node of lab {steps.topology.name} has etcd data that can be read",
             next_step=f"labtool etcd recover {steps.topology.name} --from SNAPSHOT",
         )
-    return newest.name
+    console.info(f"{newest} has the newest data.")

@@ -7,8 +7,8 @@
    has seen and all earlier revisions are marked as compacted, which makes watchers list again.
 4. Start the members and verify them: the hash matches the test restore, all are voters, the IDs
    are new, each process has the new database open, and a key written after the snapshot is gone.
-5. Start the control plane, then restart the lab's pods that cache API responses. Remove the old
-   data when everything is ready.
+5. Start the control plane, then restart the lab's pods that cache API responses. The old data
+   stays on the nodes (old_data.py), unless the caller is a drill or a class.
 
 No member runs until step 3 has finished on all of them, so two clusters never run at once.
 Source: https://etcd.io/docs/v3.6/op-guide/recovery/
@@ -18,7 +18,7 @@ from __future__ import annotations
 
 import contextlib
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
 
@@ -74,12 +74,19 @@ class RestoreResult:
     downtime: float
 
 
-def restore(
-    topology: Topology, provider: Provider, console: Console, file: Path | None, *, keep: bool
+def restore(  # noqa: PLR0913 - two are options
+    topology: Topology,
+    provider: Provider,
+    console: Console,
+    file: Path | None,
+    *,
+    keep: bool,
+    confirm: Callable[[str], None] = lambda _: None,
 ) -> RestoreResult:
     """Restore a snapshot on all members, or resume a restore that was interrupted.
 
     Without `file`, it only resumes. With `keep`, the old data stays on the nodes afterwards.
+    `confirm` receives a description of the snapshot before a new restore changes anything.
 
     Raises:
         UsageError: another restore is in progress, there is none to resume, or a node is not
@@ -89,11 +96,17 @@ def restore(
     with operations.lock(topology.name, COMPATIBLE_OPERATIONS):
         if plans.read(topology):  # `labtool start` is rejected during a restore
             start_nodes(topology, provider, console)
-        return restore_locked(topology, provider, console, file, keep=keep)
+        return restore_locked(topology, provider, console, file, keep=keep, confirm=confirm)
 
 
-def restore_locked(
-    topology: Topology, provider: Provider, console: Console, file: Path | None, *, keep: bool
+def restore_locked(  # noqa: PLR0913 - as in `restore`
+    topology: Topology,
+    provider: Provider,
+    console: Console,
+    file: Path | None,
+    *,
+    keep: bool,
+    confirm: Callable[[str], None] = lambda _: None,
 ) -> RestoreResult:
     """Restore a snapshot or resume a restore. The caller must hold the lab's lock."""
     etcd = target.of_lab(topology, provider)
@@ -105,7 +118,11 @@ def restore_locked(
         console.info(f"Resuming the restore of {plan.source}, started at {plan.id}")
     elif file:
         cluster = inspect_cluster(etcd)
-        plan = prepare(topology, file, str(file), console, cluster, provider=provider, keep=keep)
+        with discarding_copy_on_failure(topology):
+            plan = prepare(
+                topology, file, str(file), console, cluster, provider=provider, keep=keep
+            )
+            confirm(describe_source(plan.source, plan.snapshot_revision, revisions(cluster)))
         plan = _write_marker(etcd, plan, cluster)
     else:
         raise UsageError(
@@ -113,6 +130,35 @@ def restore_locked(
             next_step=f"labtool etcd restore {topology.name} FILE",
         )
     return execute(etcd, RestoreSteps(topology, provider), plan, console)
+
+
+def revisions(cluster: ClusterStatus) -> dict[str, int]:
+    """Return the revision of each member that responds."""
+    return {member.name: member.status.revision for member in cluster.endpoints if member.status}
+
+
+def describe_source(source: str, revision: int, members: Mapping[str, int]) -> str:
+    """Describe the data to restore, and the newest data that it replaces, with their revisions."""
+    description = f"{source} (revision {revision})"
+    newest = max(members, key=members.__getitem__, default=None)
+    if newest is None or members[newest] <= revision:
+        return description
+    return f"{description}, although {newest} has newer data (revision {members[newest]})"
+
+
+@contextlib.contextmanager
+def discarding_copy_on_failure(topology: Topology) -> Iterator[None]:
+    """Remove the snapshot and keys in the state directory if a restore does not begin."""
+    try:
+        yield
+    except BaseException:
+        _remove_copy(topology)
+        raise
+
+
+def _remove_copy(topology: Topology) -> None:
+    plans.snapshot_path(topology).unlink(missing_ok=True)
+    snapshot_keys.key_file(plans.snapshot_path(topology)).unlink(missing_ok=True)
 
 
 def start_nodes(topology: Topology, provider: Provider, console: Console) -> bool:
@@ -270,7 +316,7 @@ def execute(
             restart_workloads.restart(topology, step.update)
     steps.clean_up(plan)
     plans.clear(topology)
-    snapshot_keys.key_file(plans.snapshot_path(topology)).unlink(missing_ok=True)
+    _remove_copy(topology)
     return RestoreResult(plan, f"{ETCD_DATA}/{plan.old_dir}" if plan.keep else "", downtime)
 
 

@@ -19,6 +19,7 @@ from labtool.model.state.operations import OperationKind
 # revision. It is added once more for each restore since the snapshot was taken
 # (https://etcd.io/docs/v3.6/op-guide/recovery/#restoring-with-revision-bump).
 BUMP = 1_000_000_000
+OLD_DATA_PREFIX = "member-before-"
 _SNAPSHOT = "etcd-restore.db"
 _BUMP_COUNT_FILE = "etcd-raised"  # the number of bumps so far, for when no member responds
 
@@ -64,6 +65,11 @@ class RestoreState:
         return Hash(self.hash, self.revision, self.compacted)
 
     @property
+    def snapshot_revision(self) -> int:
+        """The revision at which the snapshot was taken."""
+        return self.revision - self.bump
+
+    @property
     def new_dir(self) -> str:
         """The directory on each member in which the new data is built."""
         return f"restore-{self.id}"
@@ -71,7 +77,7 @@ class RestoreState:
     @property
     def old_dir(self) -> str:
         """The directory on each member to which the old data is moved."""
-        return f"member-before-{self.id}"
+        return f"{OLD_DATA_PREFIX}{self.id}"
 
     def write(self, topology: Topology) -> None:
         """Save the record, which starts the restore or updates its progress."""
@@ -115,4 +121,3 @@ def clear(topology: Topology) -> None:
     """Remove the record of a finished restore, and of any member replacement that it superseded."""
     operations.finish(topology.name, OperationKind.MEMBER)
     operations.finish(topology.name, OperationKind.RESTORE)
-    snapshot_path(topology).unlink(missing_ok=True)

@@ -187,7 +187,7 @@ class RestoreSteps:
         )
 
     def clean_up(self, plan: RestoreState) -> None:
-        """Remove the temporary files, and the old data unless the user chose to keep it."""
+        """Remove the temporary files, and the old data unless the plan keeps it."""
         directories = [plan.new_dir] if plan.keep else [plan.new_dir, plan.old_dir]
         script = f"cd {ETCD_DATA} && rm -rf {' '.join(directories)}"
         self._on_each(self.topology.etcd_members, script)

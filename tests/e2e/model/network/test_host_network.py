@@ -102,7 +102,8 @@ def test_registry_addon_serves_pushed_images_until_it_is_removed(labs: Labs) -> 
     lab.on("w1", "crictl", "pull", image)
     lab.verified("REGISTRY", "PORTS")
 
-    lab.cli.run("addon", "remove", lab.name, "registry")
+    assert "(shop)" in lab.cli.run("addon", "remove", lab.name, "registry", code=2).err
+    lab.cli.run("addon", "remove", lab.name, "registry", "--yes")
     socket.create_server(("127.0.0.1", port)).close()
     files = "find /var/lib/kubelet/registry /etc/containerd/certs.d -type f 2>/dev/null || true"
     assert [lab.script(node, files) for node in lab.cluster_nodes] == ["", ""]

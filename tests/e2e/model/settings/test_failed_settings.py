@@ -14,9 +14,7 @@ def assert_stopped_early(result, component, error):
     assert error in " ".join(result.err.split()), result
 
 
-def test_new_lab_stops_at_a_bad_flag_and_resumes_with_a_kind_files_ca_and_removed_api(
-    cli, labs, tmp_path
-):
+def test_new_lab_stops_at_a_bad_flag_and_resumes_with_a_kind_files_ca(cli, labs, tmp_path):
     certificate(tmp_path, "127.0.0.1")
     ca = "/usr/local/share/ca-certificates/company.crt"
     oidc = {"oidc-issuer-url": "https://127.0.0.1:9", "oidc-client-id": "lab", "oidc-ca-file": ca}
@@ -25,7 +23,6 @@ def test_new_lab_stops_at_a_bad_flag_and_resumes_with_a_kind_files_ca_and_remove
     config = {
         "kind": "Cluster",
         "apiVersion": "kind.x-k8s.io/v1alpha4",
-        "runtimeConfig": {"scheduling.k8s.io/v1alpha2": "true"},
         "kubeadmConfigPatches": [yaml.safe_dump(patch)],
         "nodes": [{"role": "control-plane", "extraMounts": [mount]}],
     }
@@ -35,7 +32,7 @@ def test_new_lab_stops_at_a_bad_flag_and_resumes_with_a_kind_files_ca_and_remove
     failed = cli.run("create", *args, "--name", name, "--set=extra_args.apiserver.typo=1", code=1)
     assert_stopped_early(failed, "kube-apiserver", "unknown flag: --typo")
     lab = Lab(cli, name, args, failed)
-    assert "scheduling.k8s.io/v1alpha2 does not exist" in lab.create().err
+    lab.create()
     assert f"--oidc-ca-file={ca}" in lab.script("m1", "cat /proc/$(pidof kube-apiserver)/cmdline")
     lab.run("diff")
     lab.delete()

@@ -25,7 +25,6 @@ nodeRegistration:
   kubeletExtraArgs:
     - {{name: node-labels, value: tier=edge}}
     - {{name: node-ip, value: 127.9.9.9}}
-    - {{name: network-plugin, value: cni}}
 ---
 apiVersion: kubeadm.k8s.io/v1beta4
 kind: ClusterConfiguration
@@ -70,7 +69,6 @@ def test_lab_from_a_kubeadm_configuration_has_its_settings(labs: Labs, tmp_path:
     lab = labs.create("1-node", "own", f"--config={tmp_path / 'kubeadm.yaml'}")
     for expected in (
         "controlPlaneEndpoint",
-        "--network-plugin",
         "--allow-external",
         "missing.yaml",
     ):

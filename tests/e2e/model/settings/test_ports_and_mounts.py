@@ -58,7 +58,7 @@ def test_added_port_and_mount_survive_restart_load_and_node_add(labs: Labs, tmp_
     assert image in lab.script("m1", "ctr -n k8s.io images ls -q")
     lab.cli.run("node", "add", lab.name, "worker")
     assert lab.script("w1", "cat /mnt/data/file") == "host"
-    lab.create_args = original
+    lab.create_args = (*original, "--unset=ports", "--unset=mounts")
     lab.create()
     assert not reaches_ssh(port)
     assert [lab.script(node, "ls /mnt") for node in ("m1", "w1")] == ["", ""]

@@ -80,8 +80,7 @@ def test_healthy_lab_passes_every_etcd_check(ha_lab: Lab) -> None:
 def test_interrupted_etcd_restore_resumes_and_restores_all_members(
     ha_lab: Lab, tmp_path: Path, log: Path
 ) -> None:
-    for name in MASTERS:  # an earlier repair of this lab may have moved data aside
-        ha_lab.script(name, "rm -rf /var/lib/etcd/member-before-*")
+    etcd(ha_lab, "old-data", "--delete", "--yes")  # an earlier repair may have moved data aside
     file = tmp_path / "before.db"
     create_marker(ha_lab, "before")
     etcd(ha_lab, "snapshot", str(file))
@@ -99,6 +98,8 @@ def test_interrupted_etcd_restore_resumes_and_restores_all_members(
     assert has_marker(ha_lab, "before")
     assert not has_marker(ha_lab, "after")
     assert not old & member_ids(ha_lab)
+    assert [row["node"] for row in etcd(ha_lab, "old-data", "--json").data] == [*MASTERS]
+    etcd(ha_lab, "old-data", "--delete", "--yes")
     for name in MASTERS:
         assert api_server_pid(ha_lab, name) != servers[name]
         assert ha_lab.script(name, "ls /var/lib/etcd").split() == ["member"]
@@ -136,6 +137,29 @@ def lose_data(lab: Lab, *nodes: str) -> None:
             rm -rf /var/lib/etcd/member
             """,
         )
+
+
+def test_etcd_recover_uses_a_stopped_member_that_is_ahead_of_the_survivor(ha_lab: Lab) -> None:
+    """m1 misses a write, and is then the only member that runs."""
+    manifest, stopped_dir = "/etc/kubernetes/manifests/etcd.yaml", "/etc/kubernetes/labtool-stopped"
+
+    def stop_member(name: str) -> None:
+        ha_lab.script(name, f"mkdir -p {stopped_dir} && mv {manifest} {stopped_dir}/")
+        until(lambda: ha_lab.on(name, "pidof", "etcd", code=None).code, 90, "etcd exits")
+
+    with ha_lab.at_risk():
+        stop_member("m1")
+        until(
+            lambda: not ha_lab.etcdctl("m2", "put", "late", "kept", code=None).code, 30, "a write"
+        )
+        stop_member("m2")
+        stop_member("m3")
+        ha_lab.script("m1", f"mv {stopped_dir}/etcd.yaml {manifest}")
+        until(lambda: not ha_lab.etcdctl("m1", "endpoint", "status", code=None).code, 90, "m1 runs")
+        assert "the data of m1" not in etcd(ha_lab, "recover", "--yes").err
+        assert ha_lab.etcdctl("m1", "get", "late", "--print-value-only").out == "kept\n"
+        ha_lab.etcdctl("m1", "del", "late")
+        assert_healthy(ha_lab, "ETCD", "APISERVER")
 
 
 def test_etcd_recover_rebuilds_the_cluster_from_the_surviving_member(ha_lab: Lab) -> None:
@@ -239,7 +263,7 @@ def test_etcd_check_recover_restore_and_replace_work_on_external_etcd(
         # The members still have their data, so nothing is lost.
         assert "no data was replaced" in etcd(etcd_lab, "recover").err
         until(lambda: has_marker(etcd_lab, "after"), 60, "the API is ready again")
-        etcd(etcd_lab, "restore", str(file), "--yes", "--keep")
+        etcd(etcd_lab, "restore", str(file), "--yes")
         assert not has_marker(etcd_lab, "after")
         assert "member-before-" in etcd_lab.script("e1", "ls /var/lib/etcd")
         etcd_lab.script("e1", "rm -rf /var/lib/etcd/member-before-*")

@@ -125,7 +125,7 @@ def assert_upgraded(lab: Lab) -> None:
 
 def assert_snapshot_is_valid(lab: Lab) -> None:
     """Assert that the snapshot taken before the upgrade is valid and readable only by its owner."""
-    file, keys = sorted((lab.state / "snapshots").iterdir())
+    file, keys = sorted(lab.cli.home.glob(f"state/saves/{lab.name}/before-*.db*"))
     assert file.name.startswith(f"before-{AFTER}-")
     assert keys.name == f"{file.name}.keys"
     for path in (file, keys):

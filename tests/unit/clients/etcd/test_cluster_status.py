@@ -386,9 +386,7 @@ def test_quorum_of_emptied_etcd_members_is_reported_as_data_mismatch() -> None:
         "DATA MISMATCH on m2, m3: missing writes that m1 had applied by revision 100"
     )
     assert "they started empty" in lines[0]
-    assert lines[-1].startswith(
-        "next: labtool etcd snapshot lab && labtool etcd recover lab --keep"
-    )
+    assert lines[-1].startswith("next: labtool etcd snapshot lab && labtool etcd recover lab")
     assert quorum.quorum(cluster).lost_data
     assert not overview.healthy(cluster)
     assert overview.as_dict(cluster)["quorum"]["behind"] == ("m2", "m3")
@@ -407,13 +405,11 @@ def test_etcd_status_suggests_replacing_a_member_that_diverged_from_the_quorum()
     assert not quorum.quorum(cluster).lost_data
     assert (
         quorum.describe(cluster)[-1]
-        == "next: labtool etcd snapshot lab && labtool etcd replace lab m1 --keep"
+        == "next: labtool etcd snapshot lab && labtool etcd replace lab m1"
     )
     remote = replace(etcd_fakes.LAB, spec={**etcd_fakes.LAB.spec, "provider": "ssh"})
     over_ssh = quorum.describe(replace(cluster, target=etcd_fakes.target(remote)))[-1]
-    assert over_ssh.endswith(
-        "labtool etcd snapshot lab FILE && labtool etcd restore lab FILE --keep"
-    )
+    assert over_ssh.endswith("labtool etcd snapshot lab FILE && labtool etcd restore lab FILE")
     with pytest.raises(LabtoolError, match="m1: missing writes that m2 had applied"):
         recover._has_usable_quorum(cluster)
 
@@ -473,7 +469,7 @@ def test_separately_restored_etcd_members_do_not_form_a_quorum(
     lines = quorum.describe(split)
     assert lines[0] == "quorum is LOST: 1 of 3 voting members available, 2 required"
     assert "m2: belongs to a" in lines[1]
-    assert lines[-1] == "next: labtool etcd recover lab --keep"
+    assert lines[-1] == "next: labtool etcd recover lab"
     assert not recover._has_usable_quorum(split)
 
 
@@ -487,7 +483,7 @@ def test_etcd_snapshot_rejects_ambiguous_endpoints_of_two_clusters() -> None:
     with pytest.raises(LabtoolError, match="belong to different etcd clusters") as error:
         snapshot._choose_source(cluster_status(*rows), Console(quiet=True))
     assert f"m3, {etcd_fakes.URLS[2]}: cluster c9, revision 1000000000" in error.value.cause
-    assert error.value.next_step.startswith("labtool etcd recover lab --keep; or ")
+    assert error.value.next_step.startswith("labtool etcd recover lab")
     assert "snapshot FILE --endpoints URL --cacert ca.crt" in error.value.next_step
     named = replace(
         cluster_status(*rows), target=replace(etcd_fakes.target(None), urls=etcd_fakes.URLS[:1])

@@ -66,7 +66,7 @@ def test_api_server_needs_no_san_for_another_one_that_is_down():
 @pytest.mark.parametrize(
     ("values", "step"),
     [
-        ((7, 8, 7), "labtool etcd snapshot lab && labtool etcd replace lab m2 --keep"),
+        ((7, 8, 7), "labtool etcd snapshot lab && labtool etcd replace lab m2"),
         ((7, 8, 9), "keep every data directory"),
         ((7, 8), "keep every data directory"),
     ],

@@ -110,7 +110,7 @@ CASES = (
     Case("S3", FAILED, "1 of 3 available, 2 required",
          {"cluster": cluster_status(member_status(1, linear=ReadProbe(4, "timeout")),
                                     etcd_fakes.unreachable(2), etcd_fakes.unreachable(3))},
-         "etcd recover lab --keep"),
+         "etcd recover lab"),
     Case("S3", WARNING, "m3 is a learner", with_member_list(*MEMBERS[:2], LEARNER), "promote"),
     Case("S3", FAILED, "was added and never started",
          with_member_list(*MEMBERS, NAMELESS), "remove 9"),

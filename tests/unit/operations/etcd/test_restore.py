@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import hashlib
 import subprocess
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from types import SimpleNamespace
@@ -11,6 +13,8 @@ from typing import Any, Self, cast
 
 import pytest
 
+from labtool import cli
+from labtool.cli.commands import _labs
 from labtool.cli.commands.etcd import _confirm
 from labtool.clients.etcd import target
 from labtool.clients.etcd.cluster_status import ClusterStatus, ReadProbe
@@ -22,6 +26,7 @@ from labtool.model.plan.node import Node
 from labtool.model.plan.restarted import Restarted
 from labtool.model.plan.topology import Topology
 from labtool.model.state import lab
+from labtool.operations.etcd import old_data
 from labtool.operations.etcd.backup import (
     recover,
     restore,
@@ -42,6 +47,7 @@ from tests.fakes.etcd_fakes import cluster_status, member_status, unreachable
 EXPECTED = Hash(7, 1_000_000_100, 1_000_000_100)
 NEW = tuple(member_status(i, cluster="c2", member=f"9{i}") for i in (1, 2, 3))
 LOST = (member_status(1, linear=ReadProbe(3, "timed out")), unreachable(2), unreachable(3))
+SEPARATE = "(also replaces the separate cluster on m2, m3)"
 
 
 @dataclass
@@ -56,6 +62,7 @@ class World:
     hash: Hash = EXPECTED
     marker: bytes | None = None
     alarms: tuple[str, ...] = ()
+    on_disk: dict[str, Any] = field(default_factory=dict)  # the status of members that are down
 
     def record(self, action: str) -> None:
         """Record an action, and fail once if it is the one named in `fails`."""
@@ -99,10 +106,16 @@ class FakeSteps:
     def __init__(self, world: World) -> None:
         self.world = world
         self.topology = world.topology
+        self.provider = FakeProvider(world)
 
     def __getattr__(self, name: str) -> Callable[..., None]:
         """Return a function that records the step's name."""
         return lambda *_: self.world.record(name.replace("_", " "))
+
+    def fetch_data(self, node: Node, directory: Path) -> bool:
+        """Leave the node's name in the directory, for the fake of `standalone.serving`."""
+        (directory / "node").write_text(node.name)
+        return node.name in self.world.on_disk
 
 
 class FakeClient:
@@ -363,7 +376,7 @@ def run_recovery(world: World, file: Path | None = None) -> restore.RestoreResul
     """Run a recovery, recording the confirmation prompt."""
     provider = cast("Provider", FakeProvider(world))
     options = recover.RecoveryOptions(
-        file, keep=False, confirm=lambda source: world.record(f"confirm: {source}")
+        file, confirm=lambda source: world.record(f"confirm: {source}")
     )
     return recover.recover(world.topology, provider, Console(quiet=True), options)
 
@@ -420,7 +433,7 @@ def test_etcd_recover_keeps_quorum_next_to_a_separately_restored_member(
         member_status(3, revision=7, **SEPARATE_CLUSTER),
     )
     provider = cast("Provider", FakeProvider(world))
-    options = recover.RecoveryOptions(None, keep=False, confirm=world.record)
+    options = recover.RecoveryOptions(None, confirm=world.record)
     assert recover.recover(world.topology, provider, Console(), options) is None
     assert world.actions == []
     output = capsys.readouterr().err
@@ -449,7 +462,7 @@ def test_etcd_recover_rebuilds_separately_restored_members_from_the_newest(world
         member_status(i, cluster=f"c{i}", revision=100 - i, members=(etcd_fakes.MEMBERS[i - 1],))
         for i in (1, 2, 3)
     )
-    world.fails = "confirm: the data of m1 (discards the data of the separate cluster on m2, m3)"
+    world.fails = f"confirm: the data of m1 (revision 99) {SEPARATE}"
     with pytest.raises(LabtoolError, match="confirm: "):
         run_recovery(world)
 
@@ -461,10 +474,10 @@ def test_etcd_recover_suggests_only_commands_that_the_lab_supports() -> None:
     foreign = member_status(3, revision=7, **SEPARATE_CLUSTER)
     members = (member_status(1, members=rows), member_status(2, members=rows), foreign)
     lines = recover._missing_member_advice(cluster_status(*members))
-    assert "  next: labtool etcd snapshot lab && labtool etcd replace lab m3 --keep" in lines
+    assert "  next: labtool etcd snapshot lab && labtool etcd replace lab m3" in lines
     assert not [line for line in lines if "replace lab 9" in line]
     remote = replace(etcd_fakes.LAB, spec={**etcd_fakes.LAB.spec, "provider": "ssh"})
-    fix = "labtool etcd snapshot lab FILE && labtool etcd restore lab FILE --keep"
+    fix = "labtool etcd snapshot lab FILE && labtool etcd restore lab FILE"
     assert f"  next: {fix}" in recover._missing_member_advice(
         cluster_status(*members, topology=remote)
     )
@@ -478,7 +491,7 @@ def test_etcd_recover_warns_before_discarding_a_separate_cluster(world: World) -
         member_status(2, member="92", **new_cluster),
         member_status(3, member="93", **new_cluster),
     )
-    world.fails = "confirm: the data of m1 (discards the data of the separate cluster on m2, m3)"
+    world.fails = f"confirm: the data of m1 (revision 100) {SEPARATE}"
     with pytest.raises(LabtoolError, match="confirm: "):
         run_recovery(world)
 
@@ -498,7 +511,7 @@ def test_etcd_recover_rebuilds_all_members_from_a_survivor(
     assert result
     source = "the data of m1"
     assert world.actions == [
-        f"confirm: {source}",
+        f"confirm: {source} (revision 100)",
         "snapshot of m1",
         f"test restore {source}",
         *STEPS,
@@ -512,7 +525,93 @@ def test_etcd_recover_from_file_restores_without_first_writing_marker_key(
     """The marker cannot be written without a quorum."""
     world.before = LOST
     assert run_recovery(world, file)
-    assert world.actions == [f"confirm: {file}", f"test restore {file}", *STEPS]
+    assert world.actions == [f"test restore {file}", f"confirm: {file} (revision 100)", *STEPS]
+
+
+@pytest.fixture
+def members_down(world: World, monkeypatch: pytest.MonkeyPatch) -> dict[str, Any]:
+    """Lose the quorum. Return the statuses that copies of the stopped members' data report."""
+
+    @contextmanager
+    def serving(_etcd: object, directory: Path, *_: object) -> Iterator[SimpleNamespace]:
+        name = (directory / "node").read_text()
+        yield SimpleNamespace(
+            status=lambda: world.on_disk[name], snapshot=lambda out: out.write(name.encode())
+        )
+
+    world.before = LOST
+    monkeypatch.setattr(recover.standalone, "serving", serving)
+    monkeypatch.setattr(recover.executables, "find", lambda _: SimpleNamespace(etcd=None))
+    monkeypatch.setattr(recover.snapshot_check, "save", lambda *args: args[2].write_text("m1"))
+    return world.on_disk
+
+
+@pytest.mark.parametrize(
+    ("m2", "m3", "chosen", "question"),
+    [
+        ({"revision": 150}, {"revision": 120}, "m2", "(revision 150)"),
+        ({"revision": 90}, {"revision": 100}, "m1", "(revision 100)"),
+        (
+            {"revision": 90},
+            {"revision": 500, "cluster": "c9"},
+            "m1",
+            "(revision 100), although m3 has newer data (revision 500)",
+        ),
+    ],
+)
+def test_etcd_recover_uses_the_newest_data_of_its_cluster_even_if_that_member_is_down(  # noqa: PLR0913, PLR0917
+    world, members_down, m2, m3, chosen, question
+):
+    members_down |= {"m2": member_status(2, **m2).status, "m3": member_status(3, **m3).status}
+    result = run_recovery(world)
+    assert world.actions[0] == f"confirm: the data of {chosen} {question}"
+    assert result.plan.sha256 == hashlib.sha256(chosen.encode()).hexdigest()
+    assert result.old_data == "/var/lib/etcd/member-before-T"
+
+
+@pytest.mark.parametrize("verb", [("recover", "--from"), ("restore",)])
+def test_older_snapshot_names_both_revisions_and_keeps_the_newer_data(  # noqa: PLR0913, PLR0917
+    world, members_down, file, monkeypatch, capsys, verb
+):
+    world.before = (member_status(1, revision=2000, linear=LOST[0].linear), *LOST[1:])
+    cleaned = []
+    monkeypatch.setattr(FakeSteps, "clean_up", lambda _, plan: cleaned.append(plan), raising=False)
+    found = world.topology, FakeProvider(world)
+    monkeypatch.setattr(_labs, "find", lambda _: found)
+    monkeypatch.setattr(_labs, "split_lab", lambda args, _: (*found, args))
+    restore_state.snapshot_path(world.topology).touch()
+    assert cli.run(["etcd", *verb, str(file)]) == 2
+    question = " ".join(capsys.readouterr().err.split())
+    assert "(revision 100), although m1 has newer data (revision 2000)" in question
+    assert world.actions == [f"test restore {file}"]
+    assert not restore_state.snapshot_path(world.topology).exists()
+    assert cli.run(["etcd", *verb, str(file), "--yes"]) == 0
+    assert [plan.keep for plan in cleaned] == [True]
+    assert "labtool etcd old-data lab --delete" in capsys.readouterr().err
+
+
+def test_old_data_is_deleted_except_that_of_an_unfinished_restore(
+    world, file, tmp_path, monkeypatch
+):
+    def execute(_topology, node, argv):
+        """Run the command in a directory that stands for the node's data directory."""
+        local = [word.replace("/var/lib/etcd", str(tmp_path / node.name)) for word in argv]
+        done = subprocess.run(local, capture_output=True, text=True, check=False)
+        return ExecResult(
+            done.returncode, done.stdout.replace(str(tmp_path / node.name), "/var/lib/etcd")
+        )
+
+    provider = FakeProvider(world)
+    monkeypatch.setattr(provider, "execute", execute)
+    for name in ("m1/member", "m1/member-before-S", "m1/member-before-T", "m2/member-before-S"):
+        (tmp_path / name).mkdir(parents=True)
+    interrupt_restore(world, file)
+    assert len(old_data.find(world.topology, provider)) == 3
+    deleted = old_data.delete(world.topology, provider, lambda _: None)
+    assert [(old.node, old.path) for old in deleted] == [
+        (node, "/var/lib/etcd/member-before-S") for node in ("m1", "m2")
+    ]
+    assert sorted(path.name for path in tmp_path.glob("m?/*")) == ["member", "member-before-T"]
 
 
 def test_interrupted_etcd_recovery_resumes_without_asking_again(world: World, file: Path) -> None:

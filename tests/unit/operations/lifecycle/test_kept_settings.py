@@ -19,7 +19,7 @@ SETTINGS = {
     "kubelet_config": {"maxPods": 40, "evictionHard": {"memory.available": "1Mi"}},
     "nodes": {"m1": {"labels": {"example.test/a": "b", "c": "d"}}},
     "registries": {"reg.test:5000": {"plain_http": True}},
-    "images": ["a.test/box:1"],
+    "images": ["a.io/a:1"],
     "patience": 2,
     "network": {"pods": "10.50.0.0/16"},
 }
@@ -85,12 +85,12 @@ def test_kept_settings_are_named_without_their_values(create):
         (["--set", "patience=1"], ["patience: 2 -> 1"]),
         (["--set", "pki.extra_sans=b.test"], ['pki.extra_sans: ["a.test"] -> ["b.test"]']),
         (
-            ["--image", "a.test/web:1"],
-            ['images: ["a.test/box:1"] -> ["a.test/box:1", "a.test/web:1"]'],
+            ["--image", "a.io/b:1"],
+            ['images: ["a.io/a:1"] -> ["a.io/a:1", "a.io/b:1"]'],
         ),
         (
-            ["--unset", "images", "--image", "a.test/web:1"],
-            ['images: ["a.test/box:1"] -> ["a.test/web:1"]'],
+            ["--unset", "images", "--image", "a.io/b:1"],
+            ['images: ["a.io/a:1"] -> ["a.io/b:1"]'],
         ),
         (["--unset", "extra_args.apiserver.v"], ["extra_args.apiserver.v: 4 -> (unset)"]),
         (["--unset", "pki.extra_sans"], ['pki.extra_sans: ["a.test"] -> []']),

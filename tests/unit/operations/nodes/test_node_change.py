@@ -120,9 +120,9 @@ class FakeProvider:
     def execute(self, topology: Topology, node: Node, argv: Sequence[str]) -> ExecResult:
         """Simulate the commands that inspect or delete etcd data, and restart units."""
         del topology
-        if "rm -rf /var/lib/etcd/member" in argv[-1]:
+        if "mv -T /var/lib/etcd/member " in argv[-1]:
             self.world.data.discard(node.name)
-            self.world.record(f"wipe data on {node.name}")
+            self.world.record(f"move data on {node.name}")
         if argv[0] == "systemctl":
             self.world.record(f"{argv[2]} of {node.name} restarted")
         if argv[0] != "test":
@@ -543,9 +543,7 @@ def test_node_add_fails_if_an_existing_node_is_missing_from_etcd(world: World) -
         LabtoolError, match="m2 belongs to lab lab but is not an etcd member"
     ) as error:
         add.add(topology, change_context(world), Role.MASTER, 1)
-    assert (
-        error.value.next_step == "labtool etcd snapshot lab && labtool etcd replace lab m2 --keep"
-    )
+    assert error.value.next_step == "labtool etcd snapshot lab && labtool etcd replace lab m2"
 
 
 M4 = Node("m4", Role.MASTER, "lab-m4", "172.30.0.14")
@@ -571,7 +569,7 @@ def test_etcd_join_state_is_derived_from_member_list_and_data_directory(
     assert join_state(listed, data=data) is expected
 
 
-@pytest.mark.parametrize("at", ["remove member m2", "wipe data on m2", "learner m2", "promote m2"])
+@pytest.mark.parametrize("at", ["remove member m2", "move data on m2", "learner m2", "promote m2"])
 def test_interrupted_member_replacement_can_finish_by_etcd_or_node_replace(
     world: World, at: str
 ) -> None:
@@ -642,7 +640,7 @@ def test_node_add_rejects_ssh_labs(world: World) -> None:
 # Replacing an etcd member on the same node
 
 MEMBER_REPLACEMENT_STEPS = [
-    *("stop m2 with etcd", "remove member m2", "wipe data on m2"),
+    *("stop m2 with etcd", "remove member m2", "move data on m2"),
     *("learner m2", "join m2", "promote m2", "ready"),
 ]
 
@@ -678,7 +676,7 @@ def test_interrupted_etcd_member_replacement_resumes(world: World, at: str) -> N
     world.actions.clear()
     member_replace.replace(topology, change_context(world), "m2")
     assert sorted(voters(world)) == ["m1", "m2", "m3"]
-    assert ("wipe data on m2" in world.actions) is (at != "join m2")
+    assert ("move data on m2" in world.actions) is (at != "join m2")
 
 
 def test_initial_cluster_of_replaced_etcd_member_includes_added_nodes(world: World) -> None:

@@ -351,7 +351,7 @@ def test_lab_load_does_not_replace_lab_on_ssh_hosts(
     (lab.state(planned) / "ssh_config").touch()
     with pytest.raises(UsageError, match="small now runs on SSH hosts") as raised:
         restore.load(save, QUIET)
-    assert "labtool delete small --keep-saves" in raised.value.next_step
+    assert "labtool delete small, then retry" in raised.value.next_step
     assert (lab.state(planned) / "ssh_config").exists()
     assert fake_docker.steps == []
 

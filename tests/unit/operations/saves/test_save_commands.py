@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import shutil
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -14,6 +15,7 @@ from labtool.model.kubeconfig import user_config
 from labtool.model.plan.topology import Topology
 from labtool.model.state import lab, operations
 from labtool.operations import lifecycle
+from labtool.operations.lifecycle import deletion
 from labtool.operations.saves import catalog, create, restore
 from labtool.operations.saves.catalog import Save
 from labtool.operations.saves.restore import Loaded
@@ -205,25 +207,60 @@ def test_exported_save_works_with_import_and_load_from(
     assert calls[0] == ("small", "whole")
 
 
-def test_deleting_lab_removes_its_saves_unless_keep_saves_is_passed(
-    calls: list[Any],
-    make_save: Callable[..., Save],
-    monkeypatch: pytest.MonkeyPatch,
-    capsys: pytest.CaptureFixture[str],
+@pytest.fixture
+def deletable(calls: list[Any], monkeypatch: pytest.MonkeyPatch) -> None:
+    """Let `delete` run for real, on a lab that has only its state directory."""
+    real_delete = deletion.delete
+    monkeypatch.setattr(
+        lifecycle, "delete", lambda name, _, console, **__: real_delete(name, [], console)
+    )
+
+
+def write_snapshot(directory: Path, name: str) -> None:
+    for file in (name, f"{name}.keys"):
+        (paths.private_dir(directory) / file).write_text(file)
+
+
+def test_delete_keeps_saves_and_snapshots_until_they_are_named(
+    deletable: None, make_save: Callable[..., Save], capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """The confirmation prompt names the saves."""
-    monkeypatch.setattr(lifecycle, "delete", lambda name, *_, **__: lab.delete_state(name))
     make_save()
-    assert cli.run(["delete"]) == 2
-    assert "small (including saves small/whole)" in capsys.readouterr().err
-    assert cli.run(["delete", "--yes", "--keep-saves"]) == 0
-    assert catalog.names("small") == ["whole"]
-    assert cli.run(["delete", "small", "--yes"]) == 0
-    assert "labtool saves list small" in capsys.readouterr().err
-    lab.save(catalog.find("small", "whole").topology)
+    write_snapshot(catalog.snapshots_dir("small"), "before-new.db")
+    write_snapshot(paths.lab_dir("small") / "snapshots", "before-old.db")  # of an earlier release
     assert cli.run(["delete", "--yes"]) == 0
-    assert "Deleting small (including saves small/whole)" in capsys.readouterr().err
-    assert catalog.names("small") == []
+    assert "small: whole, before-new.db, before-old.db" in capsys.readouterr().err
+    assert cli.run(["saves", "list"]) == 0
+    assert str(catalog.lab_saves_dir("small") / "before-old.db") in capsys.readouterr().out
+    assert cli.run(["saves", "delete", "small", "before-new.db", "--yes"]) == 0
+    kept = sorted(path.name for path in catalog.lab_saves_dir("small").iterdir())
+    assert kept == ["before-old.db", "before-old.db.keys", "whole"]
+    assert cli.run(["delete", "small", "--delete-saves"]) == 2
+    assert "small/whole, small/before-old.db?" in capsys.readouterr().err
+    assert cli.run(["delete", "small", "--delete-saves", "--yes"]) == 0
+    assert not catalog.lab_saves_dir("small").exists()
+
+
+def test_save_of_a_deleted_lab_does_not_block_its_name(
+    deletable: None, make_save: Callable[..., Save], capsys: pytest.CaptureFixture[str]
+) -> None:
+    topology = make_save().topology
+    catalog.free_name("small", "whole", pytest.fail)
+    assert cli.run(["delete", "--yes"]) == 0
+    lab.save(topology)
+    assert cli.run(["load", "whole"]) == 2
+    assert "is from a deleted lab of the same name" in capsys.readouterr().err
+    catalog.free_name("small", "whole", lambda _: None)
+    assert [save.name for save in catalog.saves("small")] == ["whole-1"]
+
+
+def test_saves_of_a_deleted_lab_do_not_make_a_name_ambiguous(
+    calls: list[Any], make_save: Callable[..., Save]
+) -> None:
+    make_save()
+    shutil.copytree(catalog.lab_saves_dir("small"), catalog.lab_saves_dir("deleted"))
+    catalog.outlive("deleted")
+    assert cli.run(["load", "whole", "--yes", "--no-kubeconfig"]) == 0
+    assert calls[0] == ("small", "whole")
 
 
 @pytest.mark.parametrize("args", [["delete"], ["load", "whole"]])
