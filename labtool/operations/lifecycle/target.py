@@ -23,7 +23,7 @@ from labtool.model.plan.topology import Topology
 from labtool.model.spec import ipvs, networks, runtime_names, settings
 from labtool.model.spec.lab_spec import LabSpec, Ssh
 from labtool.model.spec.topology_name import parse_topology
-from labtool.model.spec.versions import Versions, is_later, satisfies
+from labtool.model.spec.versions import is_later, satisfies
 from labtool.model.state import lab
 from labtool.operations.saves import catalog
 from labtool.preflight import image_access, inspection, proxy_mode
@@ -77,7 +77,7 @@ def _plan_new_lab(
     facts = host_facts.gather()
     spec = vm_sizes.with_patience(proxy_mode.choose(spec, console))
     port = spec.api_port or host_ports.choose(port.host_port for port in spec.ports)
-    versions = _select_versions(spec, console)
+    versions = patch_releases.select(spec.kubernetes, console)
     with lab.planning_lock():
         # Another user may have created the same lab while this process waited for the lock.
         _reject_other_users_lab(spec.lab_name, provider, console)
@@ -96,18 +96,6 @@ def _plan_new_lab(
         check_host(topology, console)
         _reserve(topology, provider)
     return topology
-
-
-def _select_versions(spec: LabSpec, console: Console) -> Versions:
-    """Select a new lab's versions. The patch of an exported file is never replaced here."""
-    selected = patch_releases.select(spec.kubernetes, console)
-    if spec.lock and selected.kubernetes != spec.release:
-        raise UsageError(
-            f"lab {spec.lab_name} needs Kubernetes {spec.release}, which cannot be downloaded",
-            next_step="run the command again with access to dl.k8s.io or a mirror, or create a "
-            f"new lab or class with --kubernetes {selected.kubernetes}",
-        )
-    return selected
 
 
 def saved_subnets(*, except_lab: str) -> set[str]:
@@ -158,7 +146,7 @@ def _resolve_over_ssh(spec: LabSpec, console: Console) -> tuple[Topology, bool, 
             proxy_mode.choose_for_hosts(spec, inspected, console), inspected
         )
         if existing is None:
-            topology = with_versions(topology, _select_versions(spec, console))
+            topology = with_versions(topology, patch_releases.select(spec.kubernetes, console))
             built_in = [ADD_ONS[name] for name in spec.addons if name in ADD_ONS]
             host_ports.require_free_in_plan(topology, built_in)
             remote_plan.require_api_reachable(topology)

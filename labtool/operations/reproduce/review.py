@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
+from functools import partial
 from typing import Any
 
 from labtool.console import Console, counted
@@ -89,7 +90,9 @@ def require(
     Raises:
         ArtifactError: a digest does not match, or a binary cannot be obtained.
     """
-    candidate = _candidate(spec, lambda: patch_releases.select(spec.kubernetes, console))
+    # The user is asked about another patch, like any other difference.
+    select = partial(patch_releases.select, spec.kubernetes, console, or_pinned=True)
+    candidate = _candidate(spec, select)
     if not candidate.existing:
         cni_crds.ensure(NETWORKS[spec.cni], console)
     if accepted := _differences(wanted, candidate):

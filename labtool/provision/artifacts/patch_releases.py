@@ -38,13 +38,13 @@ kubernetesVersion: {}
 """
 
 
-def select(requested: str, console: Console) -> Versions:
+def select(requested: str, console: Console, *, or_pinned: bool = False) -> Versions:
     """Return the versions for a new lab or an upgrade, with the checksums to record in the lab.
 
     Raises:
         UsageError: see `choose`.
     """
-    chosen = choose(requested, console)
+    chosen = choose(requested, console, or_pinned=or_pinned)
     if chosen.checksums or sources.is_shipped(kubernetes_part(chosen)):
         return chosen
     with suppress(ArtifactError):  # a pinned patch can also be built
@@ -52,11 +52,16 @@ def select(requested: str, console: Console) -> Versions:
     return chosen
 
 
-def choose(requested: str, console: Console) -> Versions:
-    """Return the requested patch, or the pinned one in place of an unobtainable earlier patch.
+def choose(requested: str, console: Console, *, or_pinned: bool = False) -> Versions:
+    """Return the versions of the requested release.
+
+    Args:
+        requested: a minor version, which selects its pinned patch, or a patch.
+        console: receives warnings and progress.
+        or_pinned: return the pinned patch in place of an earlier one that cannot be obtained.
 
     Raises:
-        UsageError: the minor version is not supported, or a later release cannot be obtained.
+        UsageError: the minor version is not supported, or the release cannot be obtained.
     """
     version, pinned = versions.resolve(requested), versions.nearest_pinned(requested)
     if version is None:
@@ -70,7 +75,7 @@ def choose(requested: str, console: Console) -> Versions:
         release = versions.release(version, _checksums(kubernetes_part(versions.release(version))))
         return _complete_untested(release, console) if versions.is_untested(version) else release
     except ArtifactError as error:
-        if versions.is_later(version, pinned.kubernetes):
+        if not or_pinned or versions.is_later(version, pinned.kubernetes):
             raise UsageError(
                 f"Kubernetes {version} cannot be downloaded",
                 cause=f"{error.what}\n{error.cause}".strip(),

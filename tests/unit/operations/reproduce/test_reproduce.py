@@ -21,7 +21,7 @@ from labtool.model.spec import lab_yaml, versions
 from labtool.model.state import lab
 from labtool.operations import lifecycle, lookup
 from labtool.operations.addons import addon_change
-from labtool.operations.lifecycle import creation, sequences, target
+from labtool.operations.lifecycle import creation, sequences
 from labtool.operations.nodes import change as node_change
 from labtool.operations.reproduce import contents, differences, export, node_binaries, record
 from labtool.operations.upgrade import run as upgrade_run
@@ -300,8 +300,6 @@ def test_an_unavailable_patch_is_replaced_only_with_consent(create):
     assert f"kubernetes: {earlier} -> {PINNED.kubernetes}" in create(values, code=2)[1]
     spec, _ = create(values, ACCEPT)
     assert spec.kubernetes == PINNED.kubernetes
-    with pytest.raises(UsageError, match=f"needs Kubernetes {earlier}"):
-        target._select_versions(spec.model_copy(update={"kubernetes": earlier}), Console())
 
 
 @pytest.mark.parametrize("section", ["downloads", "binaries"])

@@ -156,7 +156,7 @@ def nearest_version(detected: str) -> str:
 
 def _obtain(requested: str, console: Console) -> tuple[str, Path]:
     """Return a release's full version and the directory of its binaries."""
-    part = kubernetes_part(patch_releases.select(requested, console))
+    part = kubernetes_part(patch_releases.select(requested, console, or_pinned=True))
     obtain_parts([part], console, nodes=False)
     return part.version, builder.entry(part).path
 

@@ -123,7 +123,7 @@ def test_kubernetes_patch_releases_share_all_non_kubernetes_binaries() -> None:
 
 
 @pytest.mark.parametrize(("source", "reason"), [("auto", "returned 404"), ("build", "to build")])
-def test_unobtainable_kubernetes_patch_falls_back_to_pinned_one_only_if_that_is_newer(
+def test_unobtainable_kubernetes_patch_is_replaced_only_on_request_and_by_a_newer_one(
     upstream: Upstream,
     monkeypatch: pytest.MonkeyPatch,
     capsys: pytest.CaptureFixture[str],
@@ -131,11 +131,13 @@ def test_unobtainable_kubernetes_patch_falls_back_to_pinned_one_only_if_that_is_
     reason: str,
 ) -> None:
     monkeypatch.setenv("LABTOOL_SOURCE", source)
-    assert patch_releases.select(EARLIER, Console()) == RELEASES[PREVIOUS]
+    with pytest.raises(UsageError, match=f"{EARLIER} cannot be downloaded"):
+        patch_releases.select(EARLIER, QUIET)
+    assert patch_releases.select(EARLIER, Console(), or_pinned=True) == RELEASES[PREVIOUS]
     notice = " ".join(capsys.readouterr().err.split())
     assert f"{reason}); using the pinned patch release, {PREVIOUS}" in notice
     with pytest.raises(UsageError, match=f"{LATER} cannot be downloaded") as caught:
-        patch_releases.select(LATER, QUIET)
+        patch_releases.select(LATER, QUIET, or_pinned=True)
     assert reason in caught.value.cause
     assert f"use {PREVIOUS}" in caught.value.next_step
 
