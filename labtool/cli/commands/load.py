@@ -119,7 +119,7 @@ def confirm_code(save: Save, console: Console, *, yes: bool) -> None:
 def _is_superseded(name: str) -> bool:
     """Return whether a lab was deleted, and the user has other labs now."""
     existing = lab.directory_names()
-    is_deleted = all(catalog.has_outlived(name, save) for save in catalog.names(name))
+    is_deleted = any(catalog.has_outlived(name, save) for save in catalog.names(name))
     return is_deleted and bool(existing) and name not in existing
 
 

@@ -7,6 +7,7 @@ import click
 from labtool.cli.commands import _labs
 from labtool.console import Console
 from labtool.operations import lifecycle
+from labtool.training.scenarios import exam
 
 
 @click.command(epilog="\b\nExamples:\n  labtool stop\n  labtool stop 3-master")
@@ -15,4 +16,5 @@ from labtool.operations import lifecycle
 def command(console: Console, name: str | None) -> None:
     """Stop all nodes of a lab and keep their data, including /tmp."""
     topology, provider = _labs.find(name)
+    exam.grade_before_interruption(topology.name, console, provider)
     lifecycle.stop(topology, provider, console)

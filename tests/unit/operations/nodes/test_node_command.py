@@ -88,8 +88,7 @@ def test_etcd_replace_accepts_a_timeout(
 ) -> None:
     """The error for a member that does not catch up in time suggests this option."""
 
-    def replacing(topology: Topology, work: Any, name: str, *, keep: bool) -> Node:
-        assert not keep
+    def replacing(topology: Topology, work: Any, name: str) -> Node:
         recorded_calls.append((topology.name, work.seconds, name))
         return topology.node(name)
 
