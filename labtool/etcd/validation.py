@@ -19,7 +19,7 @@ from labtool.console import Console
 from labtool.errors import ArtifactError, LabtoolError
 from labtool.etcd import known_bugs, upgrade_facts, upgrade_path
 from labtool.etcd.drill import faults, upgrade_drill
-from labtool.etcd.drill.checkers.linearizability import Verdict
+from labtool.etcd.drill.checkers.linearizability import Verdict as DrillVerdict
 from labtool.etcd.drill.clusters import LocalClusters
 from labtool.etcd.drill.comparison import DrillPlan, DrillSeries
 from labtool.etcd.drill.failover import FAULT_TOLERANT_SIZE
@@ -35,6 +35,7 @@ from labtool.etcd.settings import Source
 from labtool.junit import Case
 from labtool.operations.etcd import executables, on_linux
 from labtool.operations.etcd.backup import contents, scratch, snapshot_check
+from labtool.verdict import Verdict
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,24 +63,36 @@ class Validation:
         return self.series.runs[0] if self.series else None
 
     @property
+    def health(self) -> Verdict:
+        """The worse of the verdicts of the checks and the drill."""
+        outcome = self.drill.verdict if self.drill else None
+        if outcome is DrillVerdict.NO:
+            return Verdict.FAILED
+        if self.report.passed and outcome is not DrillVerdict.YES:
+            return Verdict.NOT_OBSERVED
+        return self.report.health
+
+    @property
     def passed(self) -> bool:
         """Whether the checks and the drill passed."""
-        return self.report.passed and bool(self.drill and self.drill.verdict is Verdict.YES)
+        return self.health is Verdict.HEALTHY
 
     @property
     def headline(self) -> str:
         """The outcome of both parts, the version that the drill ran, and the backup's problems."""
         drill = "did not run"
         if self.drill:
-            outcomes = {Verdict.YES: "passed", Verdict.NO: "failed"}
+            outcomes = {DrillVerdict.YES: "passed", DrillVerdict.NO: "failed"}
             outcome = outcomes.get(self.drill.verdict, "inconclusive")
             drill = f"{outcome} on etcd {' and '.join(self.drill.versions)}"
-        failed = self.report.outcome == "Failed" or drill.startswith("failed")
-        overall = "Failed" if failed else "Inconclusive"
-        if self.passed:
-            overall = self.report.alert or "Passed"
-        checks = self.report.verdict.lower().replace(": ", " (") + ")"  # "passed (20 ok)"
-        return ". ".join([overall, f"Checks: {checks}", f"Drill: {drill}", *self.backup_problems])
+        totals = self.report.summary.lower().replace(": ", " (") + ")"  # "healthy (20 ok)"
+        parts = [
+            self.health.capitalize(),
+            self.report.alert,
+            f"Checks: {totals}",
+            f"Drill: {drill}",
+        ]
+        return ". ".join(filter(None, [*parts, *self.backup_problems]))
 
     @property
     def warning(self) -> str:
@@ -111,7 +124,7 @@ class Validation:
         if self.drill is None:
             return
         tolerant = self.drill.members >= FAULT_TOLERANT_SIZE
-        if self.drill.verdict is not Verdict.YES or not tolerant:
+        if self.drill.verdict is not DrillVerdict.YES or not tolerant:
             yield f"In the drill: {self.drill.headline}"
             return
         # Only a fault during which writes must continue has an outage limit.
@@ -135,7 +148,7 @@ class Validation:
         """Yield the urgent findings, the problems of the drill and the backup, then the rest."""
         problems = self.report.problems
         lines = [f"{p.what}. Next: {p.advice}" if p.advice else p.what for p in problems]
-        urgent = sum(problem.impact is Impact.OUTAGE for problem in problems)
+        urgent = sum(problem.is_urgent for problem in problems)
         yield from lines[:urgent]
         if self.drill:
             yield from (f"Drill: {what}" for what, _ in drill_report.list_problems(self.drill))
@@ -170,6 +183,7 @@ class Validation:
         return {
             "verdict": verdict | {key: lines for key, (_, lines) in self.sections.items()},
             **self.report.as_dict(),
+            "health": self.health,
             "passed": self.passed,
             "versions": _versions(self.report.evidence),
             "drill": self.series and self.series.as_dict(),

@@ -24,6 +24,7 @@ from labtool.node_scripts.config_redaction import redact_file
 from labtool.node_scripts.helpers import (
     command_line,
     kubeconfig_values,
+    original_user_certificates,
     pem_certificates,
 )
 from labtool.node_scripts.main_etcd import find_components
@@ -123,6 +124,11 @@ def _decode_varint(data: bytes) -> int:
 def certificates(path: str) -> str:
     """Return only the certificates of a PEM file, which may also contain a private key."""
     return "\n".join(pem_certificates(text(path)))
+
+
+def client_certificate(kubeconfig: str) -> str:
+    """Return the certificate of the user that kubeadm created a kubeconfig for, if it has one."""
+    return b"".join(original_user_certificates(Path(kubeconfig))[:1]).decode()
 
 
 def public_keys(*paths: str) -> list[str]:

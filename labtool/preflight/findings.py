@@ -8,6 +8,8 @@ from __future__ import annotations
 from dataclasses import asdict, dataclass
 from enum import StrEnum
 
+from labtool.verdict import Verdict
+
 
 class Level(StrEnum):
     """The outcome of a check."""
@@ -25,6 +27,7 @@ class Finding:
         what: a one-sentence description, with the measured values.
         advice: shown to the user: an exact command, or a change to make.
         fix: a command that labtool itself may run as root. Most last until the next reboot.
+        is_observed: false if the value could not be read.
     """
 
     level: Level
@@ -32,7 +35,15 @@ class Finding:
     what: str
     advice: str = ""
     fix: tuple[str, ...] = ()
+    is_observed: bool = True
+
+    @property
+    def health(self) -> Verdict:
+        """The verdict of this check. A warning does not prevent a lab."""
+        return Verdict.of(failures=self.level is Level.FAIL, gaps=not self.is_observed)
 
     def as_dict(self) -> dict[str, object]:
         """Return an item of `labtool doctor --json`, in which the key of `advice` is `cure`."""
-        return {"cure" if key == "advice" else key: value for key, value in asdict(self).items()}
+        fields = asdict(self) | {"health": self.health}
+        del fields["is_observed"]
+        return {"cure" if key == "advice" else key: value for key, value in fields.items()}

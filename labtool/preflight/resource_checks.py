@@ -92,10 +92,11 @@ def _inotify(kind: str, limit: int, needed: int, step: int, minimum: int = 0) ->
     return Finding(
         Level.FAIL if 0 < limit < minimum else Level.WARN,  # 0: the limit could not be read
         name,
-        f"the inotify {kind} limit is {limit}, but about {needed} are needed to avoid "
+        f"the inotify {kind} limit is {limit or 'unknown'}, but about {needed} are needed to avoid "
         "'too many open files' errors",
         packages.as_root(f"sysctl -w {setting}"),
         ("sysctl", "-w", setting),
+        is_observed=bool(limit),
     )
 
 

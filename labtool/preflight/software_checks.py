@@ -130,7 +130,8 @@ def check_kernel(topology: Topology, kernel: KernelFacts) -> list[Finding]:
         undetected = ", ".join(sorted(needed & kernel.unknown))
         tail = f" (could not detect: {undetected})" if undetected else ""
         detected = ", ".join(sorted(needed & kernel.present))
-        findings = [Finding(Level.OK, "kernel", f"Linux {kernel.release}: {detected}{tail}")]
+        what = f"Linux {kernel.release}: {detected}{tail}"
+        findings = [Finding(Level.OK, "kernel", what, is_observed=not undetected)]
     return findings
 
 

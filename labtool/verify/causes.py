@@ -35,14 +35,18 @@ def find_causes(
     results: Sequence[Result],
     facts: Facts,
     observation: Observation,
+    *,
+    is_complete: bool = True,
 ) -> Diagnosis:
-    """Diagnose a run. If no built-in check failed, a fault that was observed is a warning.
+    """Diagnose a run.
 
     Args:
         topology: the lab.
         results: the results of the run.
         facts: node states and other context.
         observation: the lab at the end of the run.
+        is_complete: whether all built-in checks ran. Otherwise the verdict covers only the selected
+            ones, so a fault that fails none of them is a warning.
     """
     built_in = [result for result in results if not result.is_opaque]
     reader = SymptomReader(topology, facts, [result for result in built_in if result.passed])
@@ -51,7 +55,7 @@ def find_causes(
     symptoms += not_run
     passed_runs = _passed_elsewhere(reader, built_in, symptoms)
     diagnosis = diagnose(topology, observation, CheckResults(tuple(symptoms), passed_runs, facts))
-    if symptoms:
+    if symptoms or is_complete:
         # The checks load the host themselves, which matters only if one of them timed out.
         causes = (
             _with_fixes(cause, built_in)
@@ -60,10 +64,11 @@ def find_causes(
         )
         return replace(diagnosis, causes=(*causes, *user_causes))
     warnings = (
-        Note("warning", f"no check covers this fault: {c.what}", c.command or c.next_step)
+        Note("warning", f"outside the selected checks: {c.what}", c.command or c.next_step)
         for c in diagnosis.causes
     )
-    return Diagnosis(user_causes, (*warnings, *diagnosis.notes))
+    notes = (replace(note, urgent=False) for note in diagnosis.notes)
+    return Diagnosis(user_causes, (*warnings, *notes))
 
 
 def _passed_elsewhere(

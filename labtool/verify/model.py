@@ -39,6 +39,10 @@ def fix_suffix(fix: str) -> str:
     return f"; to fix it, run: {fix}" if fix else ""
 
 
+class CheckSkipped(Exception):  # noqa: N818 - a skipped check is a result, not an error
+    """Raised if a check does not apply to the lab as it is now. The message is the reason."""
+
+
 class CheckFailed(AssertionError):  # noqa: N818 - a failed check is a result, not an error
     """Raised when a check fails. The root-cause analysis does not read `what`, `tried` or `got`.
 

@@ -9,7 +9,9 @@ from __future__ import annotations
 from dataclasses import asdict, dataclass, field
 from typing import Any
 
-from labtool.diagnosis.root_cause.model import Cause, Facts, Kind, Note, Part
+from labtool.console import counted
+from labtool.diagnosis.root_cause.model import Cause, Facts, Kind, Note, Part, count_faults
+from labtool.verdict import Verdict
 from labtool.verify.model import PREFIX, Row, fix_suffix
 
 
@@ -69,7 +71,7 @@ class Result:
         id: the name with its prefix and label, such as `V-ETCD-HEALTH[m2]`.
         name: the check's name, such as `ETCD-HEALTH`, or a user test's file and function.
         label: the target, such as `m2`; empty for a check of the whole lab.
-        skipped: the reason why a user test was skipped. Built-in checks are never skipped.
+        skipped: why it did not run, or does not apply because of a manual change.
     """
 
     id: str
@@ -119,6 +121,7 @@ class Report:
         holds: sentences that describe what still works despite the failures.
         facts: node states and other context of the root-cause analysis.
         notes: harmless manual changes, and warnings about those that will cause a failure.
+        not_observed: what the diagnosis of a complete run could not read.
         passed_on_retry: the first error of each check that passed only on retry, by ID.
     """
 
@@ -133,6 +136,7 @@ class Report:
     facts: Facts = field(default_factory=Facts)
     notes: tuple[Note, ...] = ()
     passed_on_retry: dict[str, str] = field(default_factory=dict)
+    not_observed: tuple[str, ...] = ()
 
     @property
     def failed(self) -> tuple[Result, ...]:
@@ -141,18 +145,43 @@ class Report:
 
     @property
     def skipped(self) -> tuple[Result, ...]:
-        """The skipped user tests."""
+        """The skipped results."""
         return tuple(r for r in self.results if r.skipped)
 
     @property
+    def health(self) -> Verdict:
+        """The verdict. A fault that no check covers makes the lab degraded."""
+        return Verdict.of(
+            failures=self.failed,
+            faults=self.causes or any(note.urgent for note in self.notes),
+            gaps=self.not_observed or not any(result.passed for result in self.results),
+        )
+
+    @property
     def passed(self) -> bool:
-        """Whether at least one check ran and none failed."""
-        return bool(self.results) and not self.failed
+        """Whether the verdict is healthy."""
+        return self.health is Verdict.HEALTHY
+
+    @property
+    def summary(self) -> str:
+        """The verdict and the totals, such as `healthy, 412 checks passed`."""
+        count = len(self.results) - len(self.skipped)
+        totals = f"{counted(count, 'check')} passed" if count else "no checks were run"
+        if self.failed:
+            totals = f"{len(self.failed)} of {count} checks failed"
+        if self.skipped:
+            totals += f", {len(self.skipped)} skipped"
+        if self.health is Verdict.DEGRADED:
+            totals += f", but the diagnosis found {count_faults(self.causes, self.notes)}"
+        elif self.not_observed and not self.failed:
+            totals += f", but labtool could not read {'; '.join(self.not_observed)}"
+        return f"{self.health}, {totals}"
 
     def as_dict(self) -> dict[str, Any]:
         """Return the report as JSON-serialisable data."""
         return {
             **asdict(self),
+            "health": self.health,
             "passed": self.passed,
             "counts": {
                 "all": len(self.results),

@@ -24,6 +24,7 @@ from labtool.preflight.findings import Finding, Level
 from labtool.provision.artifacts import node_image_tag
 from labtool.provision.host import engine, host_facts, owners
 from labtool.provision.providers import host_ports
+from labtool.verdict import Verdict
 
 _STYLES = {Level.OK: "green", Level.WARN: "yellow", Level.FAIL: "bold red"}
 
@@ -35,19 +36,23 @@ _STYLES = {Level.OK: "green", Level.WARN: "yellow", Level.FAIL: "bold red"}
 def command(console: Console, topology_name: str, *, as_json: bool) -> int:
     """Check whether this host can run TOPOLOGY (default: 3-master).
 
-    Makes no changes. Exits with 1 if a problem must be fixed first.
+    Makes no changes. Exits with 1 if a problem must be fixed first, and with 4 if a setting could
+    not be read.
     """
     name = _alternative_name(topology_name)
     findings = examine(topology_name, name, console)
+    failed = sum(finding.health is Verdict.FAILED for finding in findings)
+    unread = [finding.name for finding in findings if not finding.is_observed]
+    verdict = Verdict.of(failures=failed, gaps=unread)
     if as_json:
         console.data([finding.as_dict() for finding in findings])
     else:
         console.show(_table(findings))
-        failed = sum(f.level is Level.FAIL for f in findings)
-        verdict = f"{failed} to fix before" if failed else "ready for"
+        state = f"{', '.join(unread)}; you can still try" if unread else "ready for"
+        state = f"{failed} to fix before" if failed else state
         name_option = f" --name {name}" if name else ""
-        console.info(f"{verdict}: labtool create {topology_name}{name_option}")
-    return 1 if any(f.level is Level.FAIL for f in findings) else 0
+        console.info(verdict.summary(f"{state}: labtool create {topology_name}{name_option}"))
+    return verdict.exit_code
 
 
 def _alternative_name(topology_name: str) -> str:

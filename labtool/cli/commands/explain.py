@@ -32,6 +32,7 @@ from labtool.model.plan.topology import Topology
 from labtool.model.state import lab, tasks
 from labtool.provision.providers import NodeAccess
 from labtool.training.scenarios import phrases
+from labtool.verdict import Verdict
 
 _EXAMPLE = "labtool explain service/web"
 _INTRODUCTION = (
@@ -90,7 +91,8 @@ def command(  # noqa: PLR0913 - one per option
     Without an argument, print an overview of a cluster's components.
 
     For an object, check each link that it depends on, and stop with exit code 1 at the first one
-    that does not work. KIND is any name that kubectl accepts. Nothing is created or changed.
+    that does not work. Exit with 4 if a link could not be checked. KIND is any name that kubectl
+    accepts. Nothing is created or changed.
 
     For a component, describe what it does and what fails without it. If a lab exists, also show
     where it runs, its certificates and its peers.
@@ -134,17 +136,28 @@ def _explain_object(
     stopped_at = links[-1].id if links[-1].stops else ""
     # A fault of the cluster can look like a fault of the object.
     causes = _causes.diagnosis(topology, provider).causes if stopped_at else ()
+    unknown = [link.id for link in links if link.state is LinkStatus.UNKNOWN and not link.skipped]
+    verdict = Verdict.of(failures=stopped_at, gaps=unknown)
     if as_json:
         subject = chain.subject(target, data)
         rows = [asdict(link) for link in links]
-        result = {"lab": topology.name, **subject, "stopped_at": stopped_at, "links": rows}
-        console.data({**result, "causes": [asdict(cause) for cause in causes]})
+        result = {"lab": topology.name, **subject, "health": verdict, "stopped_at": stopped_at}
+        console.data({**result, "links": rows, "causes": [asdict(cause) for cause in causes]})
     else:
         show_links(console, links, commands.further_checks(topology))
         if causes and not links[-1].cluster:
             console.show("The cluster also has a fault, which may be the reason:")
         _causes.show(console, topology, causes)
-    return 1 if stopped_at else 0
+        console.show(Text(verdict.summary(_reason(stopped_at, unknown)), verdict.style))
+    return verdict.exit_code
+
+
+def _reason(stopped_at: str, unknown: list[str]) -> str:
+    if stopped_at:
+        return f"the chain stops at {stopped_at}"
+    if unknown:
+        return f"labtool could not check {', '.join(dict.fromkeys(unknown))}"
+    return "no link is broken"
 
 
 def hide_fixes(topology: Topology, links: list[Link]) -> list[Link]:

@@ -22,20 +22,19 @@ from rich.text import Text
 from labtool.cli.commands import _causes, _inventory, _labs, _saved
 from labtool.cli.commands.list import summary as lab_state
 from labtool.clients.kube import blank
-from labtool.console import Console, counted, escaped, table
+from labtool.console import Console, escaped, table
 from labtool.diagnosis import commands
 from labtool.diagnosis.root_cause import display
-from labtool.diagnosis.root_cause.model import Confidence, Diagnosis
-from labtool.diagnosis.root_cause.observation import Observation
+from labtool.diagnosis.root_cause.model import Diagnosis, count_faults
 from labtool.diagnosis.saved.model import Inspection, Overview, Unfinished
 from labtool.errors import UsageError
 from labtool.model.plan.components import CONTROL_PLANE
 from labtool.model.plan.topology import Topology
 from labtool.model.state import lab, operations
 from labtool.provision.providers import NodeAccess, Provider, removed
+from labtool.verdict import Verdict
 
 _PAUSE_SECONDS = 1.0
-_NO_CLUSTER = "not initialized"
 _HEALTHY_STATES = frozenset({"running", "Ready", "ready", "leader", "follower", "UP", "-"})
 
 
@@ -45,7 +44,6 @@ Examples:
   labtool status
   labtool status 3-master --json
   labtool status -i hosts.ini       read your own kubeadm cluster over SSH
-  labtool status --strict           in a script, fail on any cause
   labtool status --save lab.json    also save the observation, for a ticket
   labtool status --from lab.json    read it later, without the cluster
   labtool status --watch            refresh until you press Ctrl-C"""
@@ -55,7 +53,7 @@ Examples:
     "--json", "as_json", is_flag=True, help="Print JSON (one line per update with --watch)."
 )
 @click.option("-w", "--watch", is_flag=True, help="Watch all components continuously.")
-@click.option("--strict", is_flag=True, help="Also exit with 1 if there is any cause.")
+@click.option("--strict", is_flag=True, help="Exit with 1 instead of 4 if a part was not observed.")
 @click.option(
     "--save",
     type=click.Path(dir_okay=False, path_type=Path),
@@ -75,13 +73,11 @@ def command(  # noqa: PLR0913 - one for each option
     save: Path | None,
     file: Path | None,
     **cluster: Any,
-) -> None:
+) -> int:
     """Show the status of each node and the likely cause of any failure.
 
-    Exits with 1 if a node is not running or not Ready, or if an API server or etcd member is down.
-    With --strict, also exits with 1 if any cause is reported, or if a node or an API list could not
-    be read.
-    With --watch, exits with 0.
+    Exits with 0 if the cluster is healthy, with 1 if it has failed or is degraded, and with 4 if a
+    part of it was not observed. With --watch, exits with 0.
     """
     if strict and watch:
         raise UsageError(
@@ -99,31 +95,28 @@ def command(  # noqa: PLR0913 - one for each option
         raise UsageError("--from cannot be combined with --save")
     if file:
         with _saved.reading(console, file, name, cluster) as source:
-            passed = _show(
-                console,
-                source.inspection,
-                source.diagnosis(),
-                source,
-                as_json=as_json,
-                strict=strict,
-            )
-        click.get_current_context().exit(0 if passed else 1)
+            verdict = _show(console, source.inspection, source.diagnosis(), source, as_json=as_json)
+        return _exit_code(verdict, strict=strict)
 
     topology, provider = _inventory.find(console, name, cluster)
     if watch:
         with suppress(KeyboardInterrupt):
             _watch(console, topology.name, as_json=as_json)
-        return
+        return 0
     if save:
         _saved.require_savable(save, topology)
     with console.step("Inspect the nodes", summary=False):
         inspection, diagnosis = _inspect(
             topology, provider, needs_version=bool(save) or not as_json
         )
-    passed = _show(console, inspection, diagnosis, as_json=as_json, strict=strict)
+    verdict = _show(console, inspection, diagnosis, as_json=as_json)
     if save:
         _saved.save(console, save, inspection, provider)
-    click.get_current_context().exit(0 if passed else 1)
+    return _exit_code(verdict, strict=strict)
+
+
+def _exit_code(verdict: Verdict, *, strict: bool) -> int:
+    return min(verdict.exit_code, 1) if strict else verdict.exit_code
 
 
 def _inspect(
@@ -153,17 +146,16 @@ def _inspect(
     return inspection, examine.redacted(topology, diagnosis)
 
 
-def _show(  # noqa: PLR0913
+def _show(
     console: Console,
     inspection: Inspection,
     diagnosis: Diagnosis,
     source: _saved.Source | None = None,
     *,
     as_json: bool,
-    strict: bool,
-) -> bool:
-    """Print the status, and return whether the command succeeds. It must read no lab's state."""
-    from labtool.diagnosis.root_cause import summary  # noqa: PLC0415 - slow to import
+) -> Verdict:
+    """Print the status, and return the verdict. It must read no lab's state."""
+    from labtool.diagnosis.root_cause import health, summary  # noqa: PLC0415 - slow to import
 
     topology, observation, overview = (
         inspection.topology,
@@ -171,20 +163,21 @@ def _show(  # noqa: PLR0913
         inspection.overview,
     )
     _warn_about_lab(console, topology.name, overview)
-    api = _api_state(topology, observation)
-    if api == _NO_CLUSTER and topology.is_lab:
+    api = summary.api_state(topology, observation)
+    if api == summary.NO_CLUSTER and topology.is_lab:
         console.info(f"next: {blank.init_command(topology)}")
     rows = _rows(topology, observation.states, summary.node_conditions(observation))
+    result = health.assess(topology, observation, diagnosis)
     failures = ", ".join(summary.control_plane_failures(topology, observation))
-    looks_healthy = api == "ready" and not (diagnosis.causes or observation.unobserved)
     # A component is down, but the diagnosis does not say why.
-    if failures and looks_healthy:
+    if failures and api == summary.READY and not diagnosis.causes:
         console.warn(f"{failures}; to find the cause, run: {commands.further_checks(topology)}")
-    gaps = list(summary.not_observed(topology, observation))
+    gaps = summary.not_observed(topology, observation)
 
     if as_json:
         status: dict[str, Any] = {
             "lab": topology.name,
+            "health": result.verdict,
             "state": overview.state,
             "api": api,
             "nodes": rows,
@@ -197,20 +190,17 @@ def _show(  # noqa: PLR0913
         console.data(status | asdict(diagnosis))
     else:
         _causes.show(console, topology, diagnosis.causes)
-        console.show(_headline(topology.name, overview, api, _faults(diagnosis)))
+        console.show(_headline(topology.name, overview, api, count_faults(diagnosis.causes)))
         console.show(_table(rows))
         selector = _saved.selector(source.path) if source else topology.selector
         for line in display.note_lines(selector, diagnosis.notes):
             console.progress_line(line)
-        if gaps:
-            console.info(f"Not observed: {escaped('; '.join(gaps))}")
-        elif looks_healthy and not failures:
+        if result.verdict is Verdict.HEALTHY and topology.is_lab:
             console.info(display.scope(topology.name))
-
-    is_incomplete = observation.unobserved or summary.unread_queries(observation)
-    is_up = api == "ready" and all(map(_is_node_up, rows)) and not failures
-    fails_strict = strict and (diagnosis.causes or is_incomplete)
-    return is_up and not fails_strict
+        elif unchecked := [gap for gap in gaps if gap not in result.reason]:
+            console.info(f"Not checked: {escaped('; '.join(unchecked))}")
+        console.show(Text(escaped(result.verdict.summary(result.reason)), result.verdict.style))
+    return result.verdict
 
 
 def _with_running_version(topology: Topology, provider: NodeAccess) -> Topology:
@@ -218,10 +208,6 @@ def _with_running_version(topology: Topology, provider: NodeAccess) -> Topology:
     if topology.is_lab and topology.creates_cluster:
         return blank.connect(topology, provider) or topology
     return topology
-
-
-def _is_node_up(row: dict[str, str]) -> bool:
-    return row["machine"] == "running" and row["kubernetes"] in {"Ready", "-"}
 
 
 def _removed_resources(topology: Topology, provider: Any) -> str:
@@ -234,16 +220,6 @@ def _warn_about_lab(console: Console, name: str, overview: Overview) -> None:
         console.warn(f"{overview.removed}. next: labtool start {name}")
     for operation in overview.unfinished:
         console.warn(f"{operation.description}. next: {operation.resume_command}")
-
-
-def _api_state(topology: Topology, observation: Observation) -> str:
-    from labtool.diagnosis.root_cause import summary  # noqa: PLC0415 - slow to import
-
-    if observation.api is None:
-        return _NO_CLUSTER if "running" in observation.states.values() else "stopped"
-    if error := observation.api.error or summary.endpoint_error(observation):
-        return f"doesn't answer ({error})"
-    return "not ready" if summary.all_api_servers_are_unready(topology, observation) else "ready"
 
 
 def _rows(
@@ -259,13 +235,6 @@ def _rows(
         }
         for n in topology.nodes
     ]
-
-
-def _faults(diagnosis: Diagnosis) -> str:
-    """Count the causes, such as `1 fault and 2 suspected faults`."""
-    confirmed = sum(cause.confidence is Confidence.CONFIRMED for cause in diagnosis.causes)
-    counts = {"fault": confirmed, "suspected fault": len(diagnosis.causes) - confirmed}
-    return " and ".join(counted(count, noun) for noun, count in counts.items() if count)
 
 
 def _headline(name: str, overview: Overview, api: str, faults: str = "") -> str:
@@ -319,7 +288,7 @@ def _collect(topology: Topology, provider: Provider) -> dict[str, Any]:
         "lab": topology.name,
         "state": lab_state(topology, observation.states),
         "doing": operations.lock_holder(topology.name),
-        "api": _api_state(topology, observation),
+        "api": summary.api_state(topology, observation),
         "unfinished": [op.as_dict() for op in operations.unfinished(topology.name)],
         "nodes": _rows(topology, observation.states, summary.node_conditions(observation)),
         "components": summary.components(topology, observation),

@@ -62,7 +62,8 @@ def command(  # noqa: PLR0913 - one per option
     (V-ETCD-HEALTH[m2]), a node (m2), or a path to your own tests. By default, all built-in
     checks run. Test objects are created in the labtool-verify namespace and deleted afterwards.
 
-    Root causes are reported first. Exits with code 1 if any check fails.
+    Root causes are reported first. Exits with 1 if a check fails or, without CHECK, if the
+    diagnosis finds a fault. Exits with 4 if a part of the lab was not observed.
     """
     topology, provider, selection = _labs.split_lab(args, "labtool verify LAB CHECK")
     if only_list:
@@ -75,7 +76,7 @@ def command(  # noqa: PLR0913 - one per option
         console.data(report.as_dict())
     elif topology.configures_cluster and any(r.name == "APISERVER-VERSION" for r in report.failed):
         manual_upgrade.require_recorded(topology, provider)
-    return 0 if report.passed else 1
+    return report.health.exit_code
 
 
 def _list(

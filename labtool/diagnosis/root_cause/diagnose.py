@@ -88,8 +88,10 @@ def _notes(
         messages.unobserved(topology, node, reason)
         for node, reason in observation.unobserved.items()
     ]
-    notable = messages.merged(clue for clue in unused if clue.is_note)
-    return (*unobserved, *map(messages.to_note, notable))
+    # A note names every node that has the same change, even if only some show its effect.
+    patterns = {clue.pattern for clue in unused if clue.is_note}
+    notes = map(messages.to_note, messages.merged(c for c in unused if c.pattern in patterns))
+    return (*unobserved, *sorted(notes, key=lambda note: not note.urgent))
 
 
 def _alone_in_their_component(explanations: Sequence[Explanation]) -> list[Explanation]:

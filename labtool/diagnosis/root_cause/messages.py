@@ -305,7 +305,8 @@ def to_note(clue: Clue) -> Note:
             p.component for p in clue.parts if p.node and p.component not in _PARTS_WITHOUT_PREFIX
         )
         outlook = f"this breaks {next(names, 'the component')}, at the latest when it restarts"
-    return Note("warning", f"{clue.what}; {outlook}" if outlook else clue.what, clue.command)
+    what = f"{clue.what}; {outlook}" if outlook else clue.what
+    return Note("warning", what, clue.command, urgent=clue.is_imminent or bool(clue.parts))
 
 
 def unobserved(topology: Topology, node: str, reason: str) -> Note:

@@ -7,9 +7,11 @@ is something that could break a part. A Cause joins the two. A clue that breaks 
 from __future__ import annotations
 
 import re
+from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from enum import IntEnum, StrEnum
 
+from labtool.console import counted
 from labtool.diagnosis.repair.model import Repair
 from labtool.diagnosis.repair.remedies import Decision, Remedy
 
@@ -94,6 +96,7 @@ class Clue:
         is_state: whether it is the state of an object, which a changed setting may have produced.
         age: the seconds since the change, if known.
         is_note: whether a CHANGE that breaks nothing is worth reporting.
+        is_imminent: whether it breaks nothing yet, but will by itself, such as an expiry.
         remedy: the kind of change that undoes it, from which the commands of a repair are derived.
     """
 
@@ -113,6 +116,7 @@ class Clue:
     is_state: bool = False
     age: float | None = None
     is_note: bool = True
+    is_imminent: bool = False
     remedy: Remedy | None = field(default=None, compare=False)
 
     @property
@@ -145,11 +149,16 @@ class Confidence(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Note:
-    """A harmless change (level `note`), or one that will cause a failure (level `warning`)."""
+    """A harmless change (level `note`), or something that may cause a failure (level `warning`).
+
+    Attributes:
+        urgent: whether a component will fail unless the user acts.
+    """
 
     level: str
     what: str
     command: str
+    urgent: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -190,6 +199,17 @@ class Diagnosis:
 
     causes: tuple[Cause, ...] = ()
     notes: tuple[Note, ...] = ()
+
+
+def count_faults(causes: Sequence[Cause], notes: Sequence[Note] = ()) -> str:
+    """Count the causes and urgent warnings, such as `1 fault and 2 suspected faults`."""
+    confirmed = sum(cause.confidence is Confidence.CONFIRMED for cause in causes)
+    counts = {
+        "fault": confirmed,
+        "suspected fault": len(causes) - confirmed,
+        "urgent warning": sum(note.urgent for note in notes),
+    }
+    return " and ".join(counted(count, noun) for noun, count in counts.items() if count)
 
 
 @dataclass(frozen=True, slots=True)

@@ -6,12 +6,13 @@ import csv
 import io
 from collections.abc import Iterator
 from http import HTTPStatus
+from textwrap import shorten
 
 from labtool.clients.etcd.responses import Status
 from labtool.console import summarize
 from labtool.diagnosis.root_cause import etcd_clusters, service_work
 from labtool.diagnosis.root_cause.model import API, ENDPOINT, Part
-from labtool.diagnosis.root_cause.observation import ApiFacts, NodeFacts, Observation
+from labtool.diagnosis.root_cause.observation import RUNNING, ApiFacts, NodeFacts, Observation
 from labtool.diagnosis.root_cause.parts import certificates_dir, tests_dns
 from labtool.model import Json
 from labtool.model.plan.components import CONTROL_PLANE
@@ -20,6 +21,8 @@ from labtool.model.plan.runtimes import CRI_DOCKERD
 from labtool.model.plan.topology import Topology
 
 NO_RESPONSE, NO_LEADER = "no answer", "no leader"
+READY, NO_CLUSTER = "ready", "not initialized"
+_MAX_QUERIES, _MAX_REASON = 2, 160
 # A component that rejects the anonymous health request is nevertheless serving.
 SERVING = frozenset({HTTPStatus.OK, HTTPStatus.UNAUTHORIZED, HTTPStatus.FORBIDDEN})
 # What the query for each field of ApiFacts reads.
@@ -121,18 +124,35 @@ def parse_backends(text: str) -> dict[str, str]:
     }
 
 
-def all_api_servers_are_unready(topology: Topology, observation: Observation) -> bool:
-    """Return whether every API server fails /readyz, although it may still serve some requests."""
-    return all(_state(observation, node, API) == "not ready" for node in topology.masters)
+def api_state(topology: Topology, observation: Observation) -> str:
+    """Return `ready`, or else why the API does not serve its clients."""
+    if observation.api is None:
+        return NO_CLUSTER if RUNNING in observation.states.values() else "stopped"
+    if error := observation.api.error or endpoint_error(observation):
+        return f"doesn't answer ({error})"
+    # An API server that fails /readyz may still serve some requests.
+    states = (_state(observation, node, API) for node in topology.masters)
+    return "not ready" if all(state == "not ready" for state in states) else READY
+
+
+def unavailable_parts(topology: Topology, observation: Observation) -> Iterator[str]:
+    """Describe the nodes, API servers and etcd members that were seen not to work."""
+    yield from (f"{name} is {s}" for name, s in observation.states.items() if s != RUNNING)
+    conditions = node_conditions(observation)
+    if observation.api and observation.api.nodes is not None:
+        for node in topology.cluster_nodes:
+            if (condition := conditions.get(node.name, "not registered")) != "Ready":
+                yield f"Node {node.name} is {condition}"
+    yield from control_plane_failures(topology, observation)
 
 
 def control_plane_failures(topology: Topology, observation: Observation) -> Iterator[str]:
     """Describe each unready API server, and why etcd is not one complete cluster with a leader."""
-    for node in topology.masters:
-        if (state := _state(observation, node, API)) != "ready":
+    for node in (n for n in topology.masters if n.name not in observation.unobserved):
+        if (state := _state(observation, node, API)) != READY:
             failure = "did not respond" if state == NO_RESPONSE else f"is {state}"
             yield f"{API} on {node.name} {failure}"
-    for node in topology.etcd_members:
+    for node in (n for n in topology.etcd_members if n.name not in observation.unobserved):
         status = etcd_clusters.status_of(observation.nodes.get(node.name, NodeFacts()))
         if status is None:
             yield f"etcd on {node.name} did not report its status"
@@ -155,29 +175,46 @@ def unread_queries(observation: Observation) -> list[str]:
     api = observation.api or ApiFacts()
     if api.nodes is None and "nodes" not in api.unread:
         return []
-    return [f"{_QUERY_SUBJECTS.get(name, name)} ({reason})" for name, reason in api.unread.items()]
+    # During an outage, many queries fail with errors that differ only in their URL.
+    if len(api.unread) > _MAX_QUERIES:
+        subjects = summarize([_QUERY_SUBJECTS.get(name, name) for name in api.unread])
+        return [f"{subjects} ({shorten(next(iter(api.unread.values())), _MAX_REASON)})"]
+    return [
+        f"{_QUERY_SUBJECTS.get(name, name)} ({shorten(reason, _MAX_REASON)})"
+        for name, reason in api.unread.items()
+    ]
 
 
-def _missing_objects(topology: Topology, api: ApiFacts) -> Iterator[str]:
-    """Name the gaps in the API's facts that `unread_queries` does not."""
-    queried = (api.pods, api.objects, api.stored, api.backlog, api.webhook_rules)
-    if api.nodes is None and api.error:
-        yield "the API objects"
-    elif api.nodes is None and "nodes" not in api.unread:
-        yield "the API objects, because an SSH connection was lost"
-    elif not topology.spec["workloads"] or (None in queried and not api.unread):
-        yield "some API objects"
-
-
-def not_observed(topology: Topology, observation: Observation) -> Iterator[str]:
-    """Name what the diagnosis does not cover."""
+def failed_observations(topology: Topology, observation: Observation) -> Iterator[str]:
+    """Name the parts of the cluster that labtool could not read. They prevent a healthy verdict."""
     yield from unread_queries(observation)
+    nodes = observation.nodes
+    if missing := [node.name for node in topology.nodes if node.name not in nodes]:
+        yield f"the files and processes of {summarize(missing)}"
+    if partial := [name for name, facts in nodes.items() if facts.errors]:
+        yield f"some facts about {summarize(partial)}, because a probe failed"
+    if topology.is_lab:
+        return
+    api = observation.api or ApiFacts()
+    if api.nodes is None and "nodes" not in api.unread:
+        yield (
+            "the API objects"
+            if api.error
+            else "the API objects, because an SSH connection was lost"
+        )
+    if not topology.etcd_members:
+        yield "etcd, whose hosts are not in the inventory"
+
+
+def limits(topology: Topology, observation: Observation) -> Iterator[str]:
+    """Name what the diagnosis of a user's own cluster does not cover, even if it is healthy."""
     if topology.is_lab:
         return
     api, nodes = observation.api or ApiFacts(), observation.nodes
-    if missing := [node.name for node in topology.nodes if node.name not in nodes]:
-        yield f"the files and processes of {summarize(missing)}"
-    yield from _missing_objects(topology, api)
+    queried = (api.pods, api.objects, api.stored, api.backlog, api.webhook_rules)
+    lacks_objects = not topology.spec["workloads"] or (None in queried and not api.unread)
+    if api.nodes is not None and lacks_objects:
+        yield "some API objects"
     yield from _untested_services(topology, api)
     yield from service_work.gaps(topology, observation)
     if unlisted := [name for name, facts in nodes.items() if facts.cri_timed_out]:
@@ -185,13 +222,16 @@ def not_observed(topology: Topology, observation: Observation) -> Iterator[str]:
     masters = {n.name: certificates_dir(topology, n) for n in topology.masters if n.name in nodes}
     if unread := {d for n, d in masters.items() if f"{d}/ca.crt" not in nodes[n].certificates}:
         yield f"certificates outside {summarize(sorted(unread))}"
-    if not topology.etcd_members:
-        yield "etcd, whose hosts are not in the inventory"
     if not topology.pod_network:
         yield "the CNI plugin, which labtool does not know"
     if len(topology.masters) > 1:
         yield "the load balancer's health checks"
     yield "new pods and their traffic, because nothing is created"
+
+
+def not_observed(topology: Topology, observation: Observation) -> list[str]:
+    """Name everything that the diagnosis does not cover."""
+    return [*failed_observations(topology, observation), *limits(topology, observation)]
 
 
 def _untested_services(topology: Topology, api: ApiFacts) -> Iterator[str]:

@@ -59,6 +59,8 @@ _WORK_SECONDS = 10
 _RECONNECT_SECONDS = 120
 # A container that keeps running for this time after it became active has stopped crashing.
 _STABLE_SECONDS = 5
+_NO_QUORUM = "is running without quorum"
+_NOT_FOLLOWING = "is running, but does not follow the leader of the other members"
 
 
 def observed(topology: Topology, observation: Observation) -> list[Symptom]:
@@ -67,7 +69,7 @@ def observed(topology: Topology, observation: Observation) -> list[Symptom]:
     for node in topology.nodes:
         if facts := observation.nodes.get(node.name):
             on_node = (
-                *_components(topology, node, facts),
+                *_components(topology, node, observation),
                 *_kubeconfigs(topology, node, facts),
                 *_connections(topology, node, facts),
                 *_pod_connection(topology, node, facts),
@@ -155,13 +157,16 @@ class _Failure(NamedTuple):
     error: str = ""
 
 
-def _components(topology: Topology, node: Node, facts: NodeFacts) -> Iterator[Symptom]:
+def _components(topology: Topology, node: Node, observation: Observation) -> Iterator[Symptom]:
+    facts = observation.nodes[node.name]
     for component in topology.components(node):
         instance = facts.components.get(component.name)
         if not instance or component.runs_as not in {RunsAs.STATIC_POD, RunsAs.SYSTEMD_UNIT}:
             continue
         if failure := _failure(component, instance, facts):
             part = Part(component.name, node.name)
+            if failure.state == _NO_QUORUM and _has_etcd_leader(topology, observation):
+                failure = failure._replace(state=_NOT_FOLLOWING)
             what = f"{component.name} on {node.name} {failure.state}"
             symptom = _symptom(what, failure.kind, part, down=True, error=failure.error)
             yield replace(symptom, starting=failure.state == _STARTING)
@@ -169,6 +174,10 @@ def _components(topology: Topology, node: Node, facts: NodeFacts) -> Iterator[Sy
         if not state.startswith("UP"):
             what = f"haproxy on {node.name} marked backend {master} as {state}"
             yield _symptom(what, Kind.REFUSED, Part(API, master), Part(BALANCER, node.name))
+
+
+def _has_etcd_leader(topology: Topology, observation: Observation) -> bool:
+    return any(m["role"] == "leader" for m in summary.members(topology, observation).values())
 
 
 def _failure(component: Component, instance: Instance, facts: NodeFacts) -> _Failure | None:
@@ -190,7 +199,7 @@ def _member_failure(instance: Instance, facts: NodeFacts) -> _Failure | None:
     """Judge a running etcd that has no metrics port, and therefore no health endpoint."""
     role, state = summary.member(facts)["role"], (instance.unit or {}).get("ActiveState")
     if role == summary.NO_LEADER:
-        return _Failure("is running without quorum", Kind.TIMEOUT)
+        return _Failure(_NO_QUORUM, Kind.TIMEOUT)
     if role != summary.NO_RESPONSE or state not in {"activating", "deactivating"}:
         return None
     if exit_status := exited(instance, facts.time):
@@ -203,7 +212,7 @@ def _health_failure(component: Component, instance: Instance, facts: NodeFacts) 
     health = instance.health or {}
     process = instance.process or {}
     if component.name == ETCD and summary.member(facts)["role"] == summary.NO_LEADER:
-        return _Failure("is running without quorum", Kind.TIMEOUT)
+        return _Failure(_NO_QUORUM, Kind.TIMEOUT)
     has_restarted = any(container["restarts"] for container in instance.containers or ())
     if facts.time - process["started"] < _START_SECONDS and not has_restarted:
         return _Failure(_STARTING, Kind.TIMEOUT)

@@ -85,7 +85,8 @@ def connection(facts: ObjectFacts, owner: Json, flow: Flow) -> Link:
             commands=(describe_command(denying[0]),),
         )
     if not result:
-        return check.unknown(f"no {flow.protocol} connection was made {route}")
+        summary = f"no {flow.protocol} connection was made {route}"
+        return check.unknown(summary, skipped=flow.protocol != "TCP")
     if result.get("connected"):
         return check.ok(f"connected {route}")
     unread = [kind for kind in _PLUGIN_POLICIES if facts.resource(kind)]

@@ -31,7 +31,7 @@ def links(
     check, number = LinkBuilder("node-port", service), port["nodePort"]
     subject = f"NodePort {number}/{port['protocol']}"
     if port["protocol"] != "TCP":
-        yield check.unknown(f"{subject} is not tested, because it is not TCP")
+        yield check.unknown(f"{subject} is not tested, because it is not TCP", skipped=True)
         return
     nodes = [name_of(node) for node in facts.items("nodes")]
     addresses = _addresses(facts, service)
@@ -50,7 +50,10 @@ def links(
         reached = (f"{host_port(addresses[node], number)} ({node})" for node in connected)
         yield check.ok(f"connected to {listed(reached)}")
     if untested := [node for node in nodes if node not in {*connected, *failures}]:
-        yield check.unknown(f"{subject} could not be tested on {listed(untested)}")
+        summary = f"{subject} could not be tested on {listed(untested)}"
+        yield check.unknown(
+            summary, skipped=bool(connected) and addresses.keys().isdisjoint(untested)
+        )
     if dropped := {node: failures[node] for node in sorted(failures) if node in dropping}:
         yield _dropped(service, subject, dropped, reachable=bool(hosts))
     if unexpected := {node: error for node, error in failures.items() if node not in dropping}:

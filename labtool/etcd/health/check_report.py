@@ -20,9 +20,10 @@ from labtool.clients.etcd.quorum import describe, next_step, quorum
 from labtool.console import counted
 from labtool.etcd import reporting
 from labtool.etcd.health import problems, space
-from labtool.etcd.health.checks import BACKUP, REHEARSAL, VOTERS, backup
+from labtool.etcd.health.checks import AUDIT, BACKUP, REHEARSAL, VOTERS, backup
 from labtool.etcd.health.evidence import Evidence
 from labtool.etcd.health.finding import HealthCheck, HealthFinding, Impact, Level
+from labtool.verdict import Verdict
 
 _WORST_FIRST = (Level.FAILED, Level.WARNING, Level.OK, Level.SKIPPED)
 _CLASS = "labtool.etcd.check"
@@ -72,28 +73,42 @@ class Report:
         return cls(evidence, tuple(results), observed or evidence.backup_only)
 
     @property
-    def outcome(self) -> str:
-        """The first words of the verdict."""
-        levels = {r.level for r in self.results}
-        if Level.FAILED in levels:
-            return "Failed"
-        if self.undecided or not self.observed:
-            return "Inconclusive"
-        return "Passed" if levels - {Level.SKIPPED} else "Not checked"
+    def health(self) -> Verdict:
+        """The verdict. Only an urgent warning makes the cluster degraded."""
+        return Verdict.of(
+            failures=any(result.level is Level.FAILED for result in self.results),
+            faults=any(f.is_urgent for result in self.results for f in result.findings),
+            gaps=self.gaps,
+        )
 
     @property
     def passed(self) -> bool:
-        """Whether etcd was observed, a check ran, and none failed."""
-        return self.outcome == "Passed"
+        """Whether the verdict is healthy."""
+        return self.health is Verdict.HEALTHY
 
     @property
-    def verdict(self) -> str:
-        """A one-line summary."""
+    def gaps(self) -> list[str]:
+        """What the selected checks could not examine. Each prevents a healthy verdict."""
+        if not self.observed:
+            return ["etcd could not be observed; its state is unknown"]
+        is_audit = any(result.check in AUDIT for result in self.results)
+        nodes = (n for n in self.evidence.machines if is_audit or n.has_member or n.has_api)
+        gaps = [node.gap for node in nodes if node.error]
+        gaps += [f"{m.name} cannot be observed from here" for m in self.evidence.cluster.unobserved]
+        findings = (finding for result in self.results for finding in result.findings)
+        gaps += [f.what for f in findings if f.level is Level.SKIPPED and f.impact]
+        if all(result.level is Level.SKIPPED for result in self.results):
+            gaps.append("every check was skipped")
+        return list(dict.fromkeys(gaps))
+
+    @property
+    def summary(self) -> str:
+        """The verdict and the totals, in one line."""
         counts = Counter(r.level for r in self.results)
         totals = ", ".join(f"{counts[level]} {level}" for level in _WORST_FIRST if counts[level])
         incomplete = sum(any(f.level is Level.SKIPPED for f in r.findings) for r in self.results)
         partly = incomplete - counts[Level.SKIPPED]
-        return f"{self.outcome}: {totals}" + (f"; {partly} partly skipped" if partly else "")
+        return self.health.summary(totals + (f"; {partly} partly skipped" if partly else ""))
 
     @property
     def problems(self) -> list[HealthFinding]:
@@ -115,7 +130,7 @@ class Report:
     @property
     def alert(self) -> str:
         """A summary of urgent problems and upgrade blockers; empty if there are none."""
-        urgent = sum(problem.impact is Impact.OUTAGE for problem in self.problems)
+        urgent = sum(problem.is_urgent for problem in self.problems)
         blocked = any(p.impact is Impact.UPGRADE and p.level is Level.FAILED for p in self.problems)
         outage = f"Urgent: {counted(urgent, 'problem')} can cause an outage or lose data"
         upgrade = "The upgrade is blocked" if blocked else self.undecided
@@ -125,7 +140,9 @@ class Report:
     def undecided(self) -> str:
         """Why an upgrade cannot be approved even without a blocker; empty if it can."""
         for result in self.results:
-            if any(f.impact and f.level is Level.SKIPPED for f in result.findings):
+            if any(
+                f.impact is Impact.UPGRADE and f.level is Level.SKIPPED for f in result.findings
+            ):
                 return f"The upgrade may be blocked: {result.check.name} is incomplete"
         return ""
 
@@ -159,7 +176,9 @@ class Report:
         seconds = space.seconds_to_quota(self.evidence)
         return {
             "target": self.evidence.target.name,
+            "health": self.health,
             "passed": self.passed,
+            "not_observed": self.gaps,
             "observed": self.observed,
             "findings": [
                 f.as_dict() | {"name": r.check.name} for r in self.results for f in r.findings
@@ -174,9 +193,9 @@ class Report:
         self, directory: Path, data: object = None, more: Sequence[junit.Case] = (), **values: Any
     ) -> tuple[Path, ...]:
         """Write the report files. A drill supplies the JSON, more cases and template variables."""
-        unobserved = "" if self.observed else "etcd could not be observed; its state is unknown"
+        connection = junit.Case(_CLASS, "connection", "; ".join(self.gaps))
         more = [*more, junit.Case(_CLASS, "upgrade", self.undecided)] if self.undecided else more
-        cases = [junit.Case(_CLASS, "connection", unobserved), *map(_case, self.results), *more]
+        cases = [connection, *map(_case, self.results), *more]
         title = f"labtool etcd check {self.evidence.target.name}"
         files = {
             "check.json": json.dumps(data or self.as_dict(), indent=2) + "\n",
@@ -191,10 +210,11 @@ class Report:
 def _case(result: HealthResult) -> junit.Case:
     summary = "; ".join(result.worst)
     lines = (f"{f.level}: {f.what}{f.advice and f'; next: {f.advice}'}" for f in result.findings)
+    is_urgent = any(finding.is_urgent for finding in result.findings)
     return junit.Case(
         _CLASS,
         f"{result.check.id}: {result.check.title}",
-        failure=summary if result.level is Level.FAILED else "",
+        failure=summary if result.level is Level.FAILED or is_urgent else "",
         skipped=summary if result.level is Level.SKIPPED else "",
         detail="\n".join(lines),
     )

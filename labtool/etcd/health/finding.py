@@ -54,6 +54,11 @@ class HealthFinding:
     impact: Impact | None = None
     is_symptom: bool = False
 
+    @property
+    def is_urgent(self) -> bool:
+        """Whether it is a problem that can cause an outage or lose data."""
+        return self.impact is Impact.OUTAGE
+
     def as_dict(self) -> dict[str, Any]:
         """Return plain data for JSON."""
         fields = asdict(self)
@@ -71,8 +76,13 @@ def finding_for(good: object, otherwise: Level, what: str, **fields: Any) -> Hea
 
 
 def skipped(reason: str, impact: Impact | None = None) -> HealthFinding:
-    """Return a finding for a check that cannot run. An impact makes the report inconclusive."""
+    """Return a finding for a check that does not apply. An impact prevents a healthy verdict."""
     return HealthFinding(Level.SKIPPED, reason, impact=impact)
+
+
+def not_observed(reason: str) -> HealthFinding:
+    """Return a finding for a check that applies, but could not read what it needs."""
+    return skipped(reason, Impact.RISK)
 
 
 @dataclass(frozen=True, slots=True)

@@ -28,6 +28,14 @@ from labtool.provision.providers import Provider
 
 ZONE_LABEL = "topology.kubernetes.io/zone"
 _ETCD_DEFAULTS = {"name": "default"}
+# The API server's flag for each certificate, by kubeadm's name.
+_API_CERTIFICATES = {
+    "ca": "client-ca-file",
+    "front-proxy-ca": "requestheader-client-ca-file",
+    "apiserver-kubelet-client": "kubelet-client-certificate",
+    "front-proxy-client": "proxy-client-cert-file",
+}
+_KUBECONFIGS = ("admin.conf", "controller-manager.conf", "scheduler.conf")
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,6 +56,7 @@ class NodeFacts:
         encryption: the API server's redacted EncryptionConfiguration.
         encryption_file: the path of that file, through the running process.
         etcd_arguments: the flags on etcd's command line.
+        control_plane: its other client certificates and its CAs, by kubeadm's name.
         v2_data: the result of etcd_probe.v2_data, if it was requested.
     """
 
@@ -72,6 +81,12 @@ class NodeFacts:
     has_config_file: bool = False
     v2_data: Mapping[str, int] = field(default_factory=dict)
     encryption_file: str = ""
+    control_plane: Mapping[str, Sequence[x509.Certificate]] = field(default_factory=dict)
+
+    @property
+    def gap(self) -> str:
+        """A sentence that says why it was not inspected; empty if it was."""
+        return self.error and f"{self.name} was not inspected: {self.error}"
 
     @property
     def client_urls(self) -> list[str]:
@@ -177,6 +192,11 @@ def collect(
         verifies=facts.get("verifies", ()),
         encryption=_mapping(facts.get("encryption", "")),
         encryption_file=api.path("encryption-provider-config"),
+        control_plane={
+            name: chain
+            for name in (*_API_CERTIFICATES, *_KUBECONFIGS)
+            if (chain := parse_certificates(facts.get(name, "")))
+        },
         zone=known.zone or facts.get("labels", {}).get(ZONE_LABEL, ""),
     )
 
@@ -200,6 +220,8 @@ def _audit_jobs(api: _Process, kubelet: _Process) -> dict[str, list[str]]:
         "verifies": ["public_keys", *api.paths("service-account-key-file")],
         "encryption": ["encryption", api.path("encryption-provider-config")],
         "endpoint": ["api_endpoint", kubelet.path("kubeconfig")],
+        **{name: ["certificates", api.path(flag)] for name, flag in _API_CERTIFICATES.items()},
+        **{name: ["client_certificate", f"/etc/kubernetes/{name}"] for name in _KUBECONFIGS},
     }
 
 

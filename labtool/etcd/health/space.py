@@ -64,8 +64,6 @@ def advice(evidence: Evidence) -> str:
 def lines(evidence: Evidence) -> Iterator[str]:
     """Yield the report's section on the database."""
     if data := evidence.contents:
-        if not evidence.own_contents:
-            yield f"{data.source} has none of the current members, and may be from another cluster"
         live, old = sum(data.live.values()), sum(data.old.values())
         yield (
             f"In {data.source} ({format_size(data.size)}): {format_size(live)} of live data, "

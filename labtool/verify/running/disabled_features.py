@@ -1,4 +1,4 @@
-"""Recognizes features that the user has disabled by hand, whose checks do not count as failed."""
+"""Recognizes features that the user has disabled by hand, whose checks are skipped."""
 
 from __future__ import annotations
 

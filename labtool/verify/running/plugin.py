@@ -18,7 +18,7 @@ from typing import Any
 import pytest
 
 from labtool.verify import check_registry
-from labtool.verify.model import Row
+from labtool.verify.model import CheckSkipped, Row
 from labtool.verify.running.child import ORDER_VARIABLE, Instructions
 from labtool.verify.running.session import Session
 
@@ -35,7 +35,10 @@ class RowItem(pytest.Item):
 
     def runtest(self) -> None:
         """Raise the check's failure."""
-        self.config.stash[SESSION_KEY].outcome(self.row)
+        try:
+            self.config.stash[SESSION_KEY].outcome(self.row)
+        except CheckSkipped as reason:
+            pytest.skip(str(reason))
 
     def repr_failure(self, excinfo: pytest.ExceptionInfo[BaseException], *_: Any, **__: Any) -> str:
         """Return the check's message and evidence, without a traceback."""
@@ -106,6 +109,9 @@ def _wait_and_report(verify_session: Session, row: Row) -> None:
     """Wait for a check and report it, unless it is going to be retried."""
     try:
         seconds, failure = verify_session.outcome(row), None
+    except CheckSkipped as reason:
+        verify_session.emit("skipped", id=row.id, reason=_one_line(reason))
+        return
     except Exception as error:  # noqa: BLE001 - any error is the check's result
         if verify_session.queue_retry(row, error):
             verify_session.emit("first_error", id=row.id, what=_one_line(error))

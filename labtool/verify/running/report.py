@@ -43,19 +43,34 @@ def write(report: Report, directory: Path) -> tuple[Path, ...]:
 
 def junit(report: Report) -> str:
     """Render JUnit XML with one test suite per area."""
+    diagnosis = _diagnosis_cases(report)
     root = ET.Element(
         "testsuites",
         name=f"labtool verify {report.lab}",
-        tests=str(len(report.results)),
-        failures=str(len(report.failed)),
+        tests=str(len(report.results) + len(diagnosis)),
+        failures=str(len(report.failed) + len(diagnosis)),
         errors="0",
         time=f"{report.seconds:.3f}",
     )
+    if diagnosis:
+        root.append(suite("DIAGNOSIS", diagnosis, timestamp=report.started, errors="0"))
     for area, results in by_area(report.results):
         cases = [_case(result, _class_name(results[0])) for result in results]
         seconds = sum(result.seconds for result in results)
         root.append(suite(area, cases, seconds, timestamp=report.started, errors="0"))
     return render(root)
+
+
+def _diagnosis_cases(report: Report) -> list[Case]:
+    """Return a failed case if the verdict is not healthy although no check has failed."""
+    if report.passed or report.failed:
+        return []
+    lines = [
+        str(line) for cause in report.causes for line in display.cause_lines(report.lab, cause)
+    ]
+    lines += [note.what for note in report.notes if note.urgent]
+    message = report.causes[0].what if report.causes else report.summary
+    return [Case("labtool.verify.DIAGNOSIS", "the lab is healthy", message, "\n".join(lines))]
 
 
 def _case(result: Result, class_name: str) -> Case:
@@ -126,6 +141,9 @@ def summarise(report: Report, console: Console, *, show_all: bool = False) -> No
         console.progress_line(Text(f"  Still working: {'; '.join(report.holds)}"))
     if show_all:
         _show_all(report, console)
+    elif skipped := [result.id for result in report.skipped if not result.by_user]:
+        notice = f"  Skipped, because their features were turned off by hand: {summarize(skipped)}"
+        console.progress_line(Text(notice))
     for line in display.note_lines(report.lab, report.notes):
         console.progress_line(line)
     for path in report.files:
@@ -181,19 +199,10 @@ def _show_all(report: Report, console: Console) -> None:
 
 
 def totals_line(report: Report, *, show_all: bool = True) -> Text:
-    """Return the last line of the output, which counts the passed or failed checks."""
-    count = len(report.results) - len(report.skipped)
-    skipped = f", {len(report.skipped)} skipped" if report.skipped else ""
-    if report.passed:
-        return Text(
-            f" ✓ {report.lab}: {counted(count, 'check')} passed{skipped}  ({report.seconds:.1f} s)",
-            style="green",
-        )
-    if not report.results:
-        return Text(f" ✗ {report.lab}: no checks were run", style="bold red")
-    hint = "" if show_all else f"   Details: labtool verify {report.lab} --all, or --report DIR"
-    return Text(
-        f" ✗ {report.lab}: {len(report.failed)} of {count} checks failed{skipped}  "
-        f"({report.seconds:.1f} s){hint}",
-        style="bold red",
+    """Return the last line of the output, which has the verdict and counts the checks."""
+    line = (
+        f" {'✓' if report.passed else '✗'} {report.lab}: {report.summary}  ({report.seconds:.1f} s)"
     )
+    if report.failed and not show_all:
+        line += f"   Details: labtool verify {report.lab} --all, or --report DIR"
+    return Text(line, style=report.health.style)

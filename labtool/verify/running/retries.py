@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from collections.abc import Collection
 
-from labtool.verify.model import Row
+from labtool.verify.model import CheckSkipped, Row
 from labtool.verify.running.pool import RunRow
 
 
@@ -39,6 +39,8 @@ class Retries:
             raise first_error
         try:
             return run(row)
+        except CheckSkipped:
+            raise
         except BaseException as error:  # noqa: BLE001 - raised below
             reported = first_error or error
         reported.seconds = time.monotonic() - started_at  # type: ignore[attr-defined]

@@ -16,6 +16,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from concurrent.futures import Future
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -23,7 +24,7 @@ from rich.text import Text
 
 from labtool import parallel, paths
 from labtool.console import Console, Step, summarize
-from labtool.diagnosis.root_cause import collect, diagnose, examine, messages
+from labtool.diagnosis.root_cause import collect, diagnose, examine, messages, summary
 from labtool.diagnosis.root_cause.model import Facts, UnavailableNode
 from labtool.diagnosis.root_cause.observation import Observation
 from labtool.errors import LabBusyError, LabtoolError
@@ -97,15 +98,26 @@ def run(  # noqa: PLR0913 - one parameter per CLI option
                 if early_observation is None and collector.passed_count == len(rows):
                     # Look for notes while the child deletes its test objects. After a failure,
                     # that would disturb the observation.
-                    early_observation = parallel.start(_observe_after, topology, collector.results)
+                    early_observation = parallel.start(_survey, topology)
         for tests in selected.tests:
             for result in tests.run(topology, selected.nodes, _describe_stopped(stopped)):
                 collector.add(result)
-        if early_observation:
-            observation = early_observation.result()
-        else:
-            observation = _observe_after(topology, collector.results)
-    results = _in_order(collector.results, rows)
+        results = _in_order(collector.results, rows)
+        analyze = partial(
+            _analysis_fields,
+            topology,
+            results,
+            replace(collector.facts, machines=stopped),
+            is_complete=not selection,
+        )
+        analysis = {}
+        if not (suspects := _involved_nodes(topology, results)):
+            analysis = analyze(
+                early_observation.result() if early_observation else _survey(topology)
+            )
+        # A survey is not enough to fail a run: it repeats no request, and overlaps the cleanup.
+        if suspects or analysis["not_observed"] or any(c.component for c in analysis["causes"]):
+            analysis = analyze(_investigate(topology, suspects))
     run_report = Report(
         lab=topology.name,
         kubernetes=topology.versions.kubernetes,
@@ -113,9 +125,7 @@ def run(  # noqa: PLR0913 - one parameter per CLI option
         seconds=round(time.monotonic() - start_time, 1),
         results=results,
         passed_on_retry=collector.passed_on_retry,
-        **_analysis_fields(
-            topology, results, replace(collector.facts, machines=stopped), observation
-        ),
+        **analysis,
     )
     if report_dir is not None:
         run_report = replace(
@@ -181,24 +191,27 @@ def resolve_selection(
 
 
 def _analysis_fields(
-    topology: Topology, results: Sequence[Result], lab_facts: Facts, observation: Observation
+    topology: Topology,
+    results: Sequence[Result],
+    lab_facts: Facts,
+    observation: Observation,
+    *,
+    is_complete: bool = True,
 ) -> dict[str, Any]:
     """Return the `Report` fields of the diagnosis."""
     # `machines` holds the nodes that were already stopped when the run began.
     stopped = {**diagnose.stopped_nodes(observation), **lab_facts.machines}
     lab_facts = replace(lab_facts, machines=stopped, load=observation.load)
-    diagnosis = examine.redacted(
-        topology, causes.find_causes(topology, results, lab_facts, observation)
+    diagnosis = causes.find_causes(
+        topology, results, lab_facts, observation, is_complete=is_complete
     )
+    diagnosis = examine.redacted(topology, diagnosis)
+    gaps = summary.failed_observations(topology, observation) if is_complete else ()
+    fields = {"causes": diagnosis.causes, "notes": diagnosis.notes, "not_observed": tuple(gaps)}
     if not any(result.failure for result in results):
-        return {"notes": diagnosis.notes}
-    return {
-        "causes": diagnosis.causes,
-        "notes": diagnosis.notes,
-        # what still works despite the failures
-        "holds": causes.still_working(topology, results, observation),
-        "facts": lab_facts,
-    }
+        return fields
+    holds = causes.still_working(topology, results, observation)
+    return {**fields, "holds": holds, "facts": lab_facts}
 
 
 def _stopped_nodes(topology: Topology) -> dict[str, UnavailableNode]:
@@ -209,26 +222,30 @@ def _stopped_nodes(topology: Topology) -> dict[str, UnavailableNode]:
         return {}
 
 
-def _involved_nodes(topology: Topology, failed: Sequence[Result]) -> set[str]:
+def _involved_nodes(topology: Topology, results: Sequence[Result]) -> set[str]:
+    """Return the nodes that the failed built-in checks may have involved."""
     names = {node.name for node in topology.nodes}
     # A label is a node, or a pair such as `m1>m2:ipv6`. Any other check may have involved any node.
     suspects: set[str] = set()
-    for result in failed:
+    for result in (r for r in results if r.failure and not r.is_opaque):
         node_or_pair, _, _ = result.label.partition(":")
         named = names.intersection(node_or_pair.split(">"))
         suspects |= named or names
     return suspects
 
 
-def _observe_after(topology: Topology, results: Sequence[Result]) -> Observation:
-    """Observe the lab. If the provider fails, the failed checks are the only evidence."""
-    failed = [result for result in results if result.failure and not result.is_opaque]
-    suspects = _involved_nodes(topology, failed)
+def _survey(topology: Topology) -> Observation:
     try:
-        if not failed:
-            return collect.Observer(topology, provider_for(topology)).survey()
-        # The host is still busy, and the checks have already taken much longer.
-        topology = replace(topology, spec={**topology.spec, "patience": 2 * topology.patience})
+        return collect.Observer(topology, provider_for(topology)).survey()
+    except LabtoolError:
+        return Observation({})
+
+
+def _investigate(topology: Topology, suspects: set[str]) -> Observation:
+    """Observe the lab in detail. If the provider fails, the checks are the only evidence."""
+    # The host is still busy, and the checks have already taken much longer.
+    topology = replace(topology, spec={**topology.spec, "patience": 2 * topology.patience})
+    try:
         observer = collect.Observer(topology, provider_for(topology))
         return examine.investigate(topology, observer, suspects)
     except LabtoolError:
@@ -294,8 +311,8 @@ class _ResultCollector:
 
     @property
     def passed_count(self) -> int:
-        """The number of rows that have passed so far."""
-        return sum(result.passed for result in self.results)
+        """The number of rows that have passed or were skipped so far."""
+        return sum(not result.failure for result in self.results)
 
     @property
     def passed_on_retry(self) -> dict[str, str]:
@@ -314,6 +331,9 @@ class _ResultCollector:
             self._first_errors[event["id"]] = event["what"]
         if event["event"] == "retrying":
             step.update(f"retrying failed checks: {summarize(event['rows'])}")
+        if event["event"] == "skipped":
+            result = Result.from_row(self._rows[event["id"]], 0.0, None)
+            self.add(replace(result, skipped=event["reason"]))
         if event["event"] == "result":
             failure = Failure.from_dict(event["failure"]) if event["failure"] else None
             self.add(Result.from_row(self._rows[event["id"]], event["seconds"], failure))

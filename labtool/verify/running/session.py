@@ -22,7 +22,7 @@ from typing import Any
 from labtool.verify.check_registry import declared_jobs
 from labtool.verify.cluster import admission
 from labtool.verify.cluster.fixtures import Cluster
-from labtool.verify.model import MAX_FULL_MESH_NODES, CheckFailed, Row
+from labtool.verify.model import MAX_FULL_MESH_NODES, CheckFailed, CheckSkipped, Row
 from labtool.verify.running.arguments import CheckArguments
 from labtool.verify.running.child import Instructions
 from labtool.verify.running.disabled_features import is_disabled
@@ -147,13 +147,13 @@ class Session:
         try:
             function(**{name: arguments.value(name, row) for name in self._parameters(row)})
         except CheckFailed as error:
-            # A check passes if the user disabled its feature by hand. This is decided only after a
-            # failure, so that passing checks wait for no other node.
-            if not is_disabled(row, arguments):
-                if isinstance(error, CheckTimeout) and uses and arguments.cluster is not None:
-                    # A pod that could not start is a more useful failure than a timeout.
-                    arguments.cluster.expect_started(uses, row.nodes)
-                raise
+            # This is decided only after a failure, so that passing checks wait for no other node.
+            if is_disabled(row, arguments):
+                raise CheckSkipped(f"its feature was turned off by hand: {error}") from error
+            if isinstance(error, CheckTimeout) and uses and arguments.cluster is not None:
+                # A pod that could not start is a more useful failure than a timeout.
+                arguments.cluster.expect_started(uses, row.nodes)
+            raise
         return time.monotonic() - started_at
 
     def outcome(self, row: Row) -> float:

@@ -208,8 +208,8 @@ def test_inventory_status_names_an_unreachable_node_and_an_unknown_load_balancer
 
 def test_inventory_status_lists_the_nodes_that_the_inventory_lacks(kubeadm_lab, run):
     def without_causes():
-        status = run(kubeadm_lab, "status", groups={"control_plane": MASTERS}, code=0).data
-        return not status["causes"] and status
+        status = run(kubeadm_lab, "status", groups={"control_plane": MASTERS}).data
+        return status["health"] == "not observed" and status
 
     # If an earlier test restarted the API servers, a scheduler can become unready afterwards.
     status = until(without_causes, 120, "the cluster is healthy")
@@ -232,7 +232,7 @@ def test_inventory_status_reads_an_external_etcd(etcd_lab, run):
     lab.script("e1", AS_KUBESPRAY)
     try:
         wait_until_healthy(run, lab, groups=groups)
-        alone = run(lab, "status", groups={"masters": ["m1"]}, code=0).data
+        alone = run(lab, "status", groups={"masters": ["m1"]}, code=4).data
         assert "etcd, whose hosts are not in the inventory" in alone["not_observed"]
         for node in ("e2", "e3"):
             lab.script(node, "systemctl stop etcd")

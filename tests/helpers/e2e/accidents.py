@@ -103,7 +103,7 @@ class Operator:
 
     def run(self, command: str, *options: str) -> CommandResult:
         """Run `status` or another command on the cluster."""
-        arguments = (command, *self._selector, *options)
+        arguments = (*command.split(), *self._selector, *options)
         return self._cli.run(*arguments, code=None, env=self._env, cwd=self._directory)
 
     def paste(self, script: str, code: int | None = 0) -> CommandResult:

@@ -68,7 +68,7 @@ def not_seen(report):
 )
 def test_settings_file_does_not_hide_a_running_flag(check, text, observed):
     report = check(text, **observed)
-    assert report.outcome == "Failed"
+    assert report.health == "failed"
     levels = [f.level for f in removed_flags(report.evidence) if f.member]
     assert levels == ["failed"] * 3
 
@@ -83,27 +83,27 @@ def test_settings_file_does_not_hide_a_running_flag(check, text, observed):
 )
 def test_missing_environment_file_is_inconclusive_until_it_is_copied(check, tmp_path, text):
     report = check(text, command_lines=command_lines())
-    assert report.outcome == "Inconclusive"
+    assert report.health == "not observed"
     assert {finding.level for finding in removed_flags(report.evidence)} == {"skipped"}
     assert "/etc/options" in not_seen(report)
     (tmp_path / "options").touch()
-    assert check(text, command_lines=command_lines()).outcome == "Passed"
+    assert check(text, command_lines=command_lines()).health == "healthy"
 
 
 @pytest.mark.parametrize(
     ("text", "outcome"),
     [
-        (VARIABLES, "Inconclusive"),
-        (CONFIG, "Inconclusive"),
-        (DROP_IN, "Inconclusive"),
-        (f"{UNIT} $OPTIONS", "Inconclusive"),
-        (UNIT, "Passed"),
-        ("etcd-arg: [max-wals=2]", "Passed"),
-        (f"{UNIT} --{REMOVED}", "Failed"),
+        (VARIABLES, "not observed"),
+        (CONFIG, "not observed"),
+        (DROP_IN, "not observed"),
+        (f"{UNIT} $OPTIONS", "not observed"),
+        (UNIT, "healthy"),
+        ("etcd-arg: [max-wals=2]", "healthy"),
+        (f"{UNIT} --{REMOVED}", "failed"),
     ],
 )
 def test_only_a_whole_command_line_stands_in_for_one_that_was_not_observed(check, text, outcome):
-    assert check(text).outcome == outcome
+    assert check(text).health == outcome
 
 
 @pytest.mark.parametrize(

@@ -82,7 +82,7 @@ def test_report_keeps_the_checks_and_escapes_the_error_if_the_drill_cannot_run(e
     selected = checks.select(["alarms"], [], audit=False)
     result = validation.run(evidence(), selected, request, Console(quiet=True))
     assert result.report.passed
-    assert result.headline == "Inconclusive. Checks: passed (1 ok). Drill: did not run"
+    assert result.headline == "Not observed. Checks: healthy (1 ok). Drill: did not run"
     assert result.as_dict()["passed"] is False
     assert "data-consistency" in " ".join(result.as_dict()["verdict"]["not_tested"])
     _, junit, html = (path.read_text() for path in result.write(tmp_path / "report"))
@@ -181,7 +181,7 @@ def test_corrupt_download_fails_the_restore_check_although_it_prevents_the_drill
     request = validation.Request(None, download=True, etcd=etcd, settings=None)
     selected = checks.select(["alarms,snapshot-restore"], [], audit=False)
     result = validation.run(evidence(), selected, request, Console(quiet=True))
-    assert result.headline.startswith("Failed. Checks: failed")
+    assert result.headline.startswith("Failed. Urgent: 1 problem")
 
 
 @pytest.mark.parametrize(("size", "peak"), [(10**8, 1.4e9), (10**9, 4.6e9)])

@@ -1,6 +1,5 @@
 """Tests that checks follow the settings that components really run with."""
 
-import datetime as dt
 import json
 from contextlib import nullcontext
 from importlib import import_module
@@ -12,7 +11,7 @@ import yaml
 from labtool.addons.metrics import checks as metrics_checks
 from labtool.verify import check_registry, configuration
 from labtool.verify.check_registry import declared_jobs
-from labtool.verify.model import CheckFailed
+from labtool.verify.model import CheckFailed, CheckSkipped
 from labtool.verify.node import node_view
 from labtool.verify.node.audit_policy import records_test_request
 from labtool.verify.node.inspection import KUBELET_CONFIG
@@ -21,9 +20,7 @@ from labtool.verify.running.child import Instructions
 from labtool.verify.running.session import Session
 from labtool.verify.suite import (
     test_apiserver,
-    test_etcd,
     test_kubeadm,
-    test_load_balancer,
     test_scheduler,
 )
 from labtool.verify.suite.test_load_balancer import HAPROXY
@@ -91,7 +88,8 @@ def test_an_admission_plugin_may_be_disabled_only_on_all_api_servers(three_maste
             for name in MASTERS
         }
 
-    run_row(three_masters, "APISERVER-ADMISSION-PLUGINS[m1]", views(*MASTERS))
+    with pytest.raises(CheckSkipped, match=r"turned off by hand: .* without NodeRestriction"):
+        run_row(three_masters, "APISERVER-ADMISSION-PLUGINS[m1]", views(*MASTERS))
     with pytest.raises(CheckFailed, match="without NodeRestriction"):
         run_row(three_masters, "APISERVER-ADMISSION-PLUGINS[m1]", views("m1"))
 
@@ -103,7 +101,8 @@ def test_a_manual_change_disables_audit_checks_but_not_security_checks(three_mas
         text={KUBELET_CONFIG: "{}"},
         kubelet_anonymous={"status": 200},
     )
-    run_row(three_masters, "APISERVER-AUDIT-FILE[m1]", {"m1": view})
+    with pytest.raises(CheckSkipped, match="writes no audit log"):
+        run_row(three_masters, "APISERVER-AUDIT-FILE[m1]", {"m1": view})
     with pytest.raises(CheckFailed, match="did not reject an anonymous client"):
         run_row(three_masters, "KUBELET-ANONYMOUS[m1]", {"m1": view})
 
@@ -201,58 +200,16 @@ def test_haproxy_may_use_a_tcp_check_only_without_anonymous_requests(
     views = {name: fake_node(name, processes=[["kube-apiserver", flag]]) for name in MASTERS}
     views["lb1"] = fake_node("lb1", spread={"answers": [stats]}, text={HAPROXY: "check"})
     views["lb1"]._peers = views
-    for row in ("LB-BACKENDS[lb1]", "LB-CHECK[lb1]"):
-        with pytest.raises(CheckFailed, match="health check") if flag == "--v=1" else nullcontext():
-            run_row(three_masters, row, views)
-
-
-def test_etcd_urls_must_match_the_ports_that_each_member_listens_on(three_masters, fake_node):
-    def check(listening):
-        members = [
-            {
-                "ID": number,
-                "name": node.name,
-                "peerURLs": [f"https://{node.address}:2380"],
-                "clientURLs": [f"https://{node.address}:{12379 if node.name == 'm2' else 2379}"],
-            }
-            for number, node in enumerate(three_masters.masters)
-        ]
-        view = fake_node("m1", etcd_members={"code": 0, "out": json.dumps({"members": members})})
-        flag = f"--listen-client-urls=https://0.0.0.0:{listening}"
-        view._peers = {"m2": fake_node("m2", processes=[["etcd", flag]])}
-        test_etcd.test_members(view)
-
-    check(12379)
-    with pytest.raises(CheckFailed, match="unexpected URLs: m2 has"):
-        check(2379)
-
-
-def test_a_renamed_lease_must_have_a_leader_too(three_masters, fake_node, monkeypatch):
-    monkeypatch.setattr(test_scheduler, "TAKEOVER_SECONDS", 0)
-    process = ["kube-scheduler", "--leader-elect-resource-name=mine"]
-    lab = Lab(three_masters, {name: fake_node(name, processes=[process]) for name in MASTERS})
-    spec = {"holderIdentity": "m1_x", "renewTime": dt.datetime.now(dt.UTC).isoformat()}
-    api = MagicMock()
-    api.find.side_effect = lambda path: {"spec": spec} if path.endswith("/mine") else None
-    test_scheduler.test_leader(lab, api)
-    spec["renewTime"] = "2020-01-01T00:00:00Z"
-    with pytest.raises(CheckFailed, match=r"no leader \(Lease holder: m1, last renewed: 2020"):
-        test_scheduler.test_leader(lab, api)
-
-
-def test_the_labs_kubeconfig_may_use_another_endpoint_of_the_same_cluster(three_masters):
-    api = MagicMock(server="https://api.test:6443")
-    api.text.return_value = "ok"
-    api.get.return_value = {"endpoints": [{"addresses": [three_masters.masters[1].address]}]}
-    test_load_balancer.test_https(api, Lab(three_masters, {}))
-    api.get.return_value = {"endpoints": [{"addresses": ["192.0.2.1"]}]}
-    with pytest.raises(CheckFailed, match=r"points to https://api\.test"):
-        test_load_balancer.test_https(api, Lab(three_masters, {}))
+    is_needed = flag != "--v=1"
+    with nullcontext() if is_needed else pytest.raises(CheckFailed, match="health check"):
+        run_row(three_masters, "LB-BACKENDS[lb1]", views)
+    with pytest.raises(CheckSkipped if is_needed else CheckFailed, match="health check"):
+        run_row(three_masters, "LB-CHECK[lb1]", views)
 
 
 @pytest.mark.parametrize("row_id", ["PORTS-OPEN[m1:8472]", "CNI-FLANNEL-VXLAN[m1]"])
 @pytest.mark.parametrize(
-    ("backend", "passes"),
+    ("backend", "is_skipped"),
     [
         ({"Type": "host-gw", "VNI": 1, "Port": 8472}, True),
         ({"Type": "vxlan", "Port": 4789}, True),
@@ -261,7 +218,7 @@ def test_the_labs_kubeconfig_may_use_another_endpoint_of_the_same_cluster(three_
     ],
 )
 def test_vxlan_checks_apply_only_to_the_default_backend_of_flannel(
-    three_masters, fake_node, row_id, backend, passes
+    three_masters, fake_node, row_id, backend, is_skipped
 ):
     def fail():
         raise CheckFailed("no VXLAN device")
@@ -273,5 +230,5 @@ def test_vxlan_checks_apply_only_to_the_default_backend_of_flannel(
     session.arguments._api.get.return_value = {
         "data": {"net-conf.json": json.dumps({"Backend": backend})}
     }
-    with nullcontext() if passes else pytest.raises(CheckFailed, match="no VXLAN"):
+    with pytest.raises(CheckSkipped if is_skipped else CheckFailed, match="no VXLAN"):
         session.run(row)

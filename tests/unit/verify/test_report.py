@@ -133,7 +133,7 @@ def test_verify_summary_with_all_shows_each_failure_in_full(
 
 def test_verify_summary_counts_passed_checks(capsys: pytest.CaptureFixture[str]) -> None:
     report.summarise(GOOD, Console())
-    assert "lab: 1 check passed" in capsys.readouterr().err
+    assert "lab: healthy, 1 check passed" in capsys.readouterr().err
 
 
 def test_verify_summary_groups_failures_with_identical_message(

@@ -72,7 +72,7 @@ def stopped_nodes(monkeypatch: pytest.MonkeyPatch) -> dict[str, UnavailableNode]
     """Return the stopped nodes, initially none. Tests can add to the dict."""
     stopped: dict[str, UnavailableNode] = {}
     monkeypatch.setattr(runner, "_stopped_nodes", lambda _: stopped)
-    monkeypatch.setattr(runner, "_observe_after", lambda *_: Observation({}))
+    monkeypatch.setattr(runner, "_survey", lambda *_: Observation({}))
     return stopped
 
 

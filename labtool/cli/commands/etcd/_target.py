@@ -68,7 +68,8 @@ def target_and_args(
 def _is_external(args: Sequence[str], options: dict[str, Any]) -> bool:
     """Return whether the command targets a cluster other than a lab's.
 
-    A leftover ETCDCTL_ENDPOINTS must not redirect a command from a lab to production.
+    A leftover ETCDCTL_ENDPOINTS must not redirect a command from a lab to production, and a
+    forgotten lab must not stand in for production.
     """
     if options.get("endpoints"):
         return True
@@ -81,11 +82,10 @@ def _is_external(args: Sequence[str], options: dict[str, Any]) -> bool:
     if args and args[0] in labs:
         return False
     if labs and not any(options.get(name) for name in CONNECTION_OPTIONS):
-        Console().warn(
-            "ignoring ETCDCTL_ENDPOINTS because you have a lab; "
-            'to use it, pass --endpoints "$ETCDCTL_ENDPOINTS"'
+        raise UsageError(
+            "ETCDCTL_ENDPOINTS is set, and you also have a lab, so the target is ambiguous",
+            next_step=f'name the lab ({min(labs)}), or pass --endpoints "$ETCDCTL_ENDPOINTS"',
         )
-        return False
     return True
 
 

@@ -50,7 +50,7 @@ Examples:
   labtool etcd check --from backup.db --read-objects --encryption-config encryption.yaml
 
 \b
-Exit code: 0 passed (warnings are allowed), 1 failed, inconclusive or all skipped.""",
+Exit code: 0 healthy, 1 failed or degraded by an urgent warning, 4 not observed.""",
 )
 @click.argument("name", metavar="[LAB]", required=False)
 @_target.connection_options
@@ -99,20 +99,22 @@ def command(console: Console, /, name: str | None, **options: Any) -> int:
     audit = bool(options["inventory"])
     upgrading = options["upgrade_to"] is not None
     version = upgrade_path.parse_target(options["upgrade_to"]) if upgrading else None
+    names_cluster = name or audit or any(options[option] for option in _target.CONNECTION_OPTIONS)
+    only_backup = options["read_objects"] and not names_cluster
     selected = checks.select(
         options["only"],
         options["skip"],
         audit=audit,
         upgrading=upgrading,
         reading=options["read_objects"],
+        has_backup=bool(options["file"]) and not only_backup,
     )
     names = {check.name for check in selected}
     _check_backup_options(options)
     _check_drill_options(options)
     if options["report"]:
         reporting.prepare(options["report"])
-    names_cluster = name or audit or any(options[option] for option in _target.CONNECTION_OPTIONS)
-    if options["read_objects"] and not names_cluster:
+    if only_backup:
         return _check_only_backup(selected, options, console)
     connection = _connection(name, options, console)
     backup = _read_objects(options, console) if options["read_objects"] else None
@@ -147,7 +149,7 @@ def command(console: Console, /, name: str | None, **options: Any) -> int:
     else:
         result = Report.of(evidence, selected)
     _report(console, result, evidence, options)
-    return 0 if result.passed else 1
+    return result.health.exit_code
 
 
 def _read_objects(options: dict[str, Any], console: Console) -> readability.Readability:
@@ -169,7 +171,7 @@ def _check_only_backup(
     evidence = Evidence(no_cluster, backup=_read_objects(options, console), backup_only=True)
     report = Report.of(evidence, [checks.BACKUP_OBJECTS])
     _report(console, report, evidence, options)
-    return 0 if report.passed else 1
+    return report.health.exit_code
 
 
 @dataclass(frozen=True, slots=True)
@@ -275,8 +277,7 @@ def _render(
 def _render_validation(
     result: validation.Validation, *, everything: bool
 ) -> Iterator[RenderableType]:
-    is_fine = result.passed and not result.report.alert
-    yield Text(result.headline, style="bold green" if is_fine else "bold red")
+    yield Text(result.headline, style=result.health.style)
     if result.warning:
         yield Text(result.warning, style="yellow")
     yield ""
@@ -316,4 +317,5 @@ def _checks(report: Report, *, everything: bool) -> Iterator[RenderableType]:
     yield ""
     if everything:
         yield from _findings(report, (f for result in report.results for f in result.findings))
-    yield Text(report.verdict, style="bold")
+    yield from (Text(f"not observed: {gap}") for gap in report.gaps)
+    yield Text(report.summary, style=report.health.style)

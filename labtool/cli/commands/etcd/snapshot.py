@@ -13,6 +13,7 @@ from labtool.cli.commands.etcd._target import connection_options, target_and_arg
 from labtool.console import Console
 from labtool.errors import UsageError
 from labtool.operations.etcd.backup import snapshot
+from labtool.verdict import EXIT_NO_VERDICT
 
 
 @click.command(
@@ -30,11 +31,13 @@ To restore it: labtool etcd restore FILE""",
 @connection_options
 @click.option("--json", "as_json", is_flag=True, help="Print JSON.")
 @click.pass_obj
-def command(console: Console, /, args: tuple[str, ...], *, as_json: bool, **options: Any) -> None:
+def command(console: Console, /, args: tuple[str, ...], *, as_json: bool, **options: Any) -> int:
     """Save a snapshot and verify that it can be restored.
 
     The snapshot is restored into a private temporary directory and compared with its source
     member. It contains every Secret, so the file has mode 0600.
+
+    Exits with 4 if the file was saved, but could not be verified.
     """
     cluster, rest = target_and_args(args, options, "labtool etcd snapshot LAB FILE")
     if len(rest) > 1:
@@ -46,3 +49,4 @@ def command(console: Console, /, args: tuple[str, ...], *, as_json: bool, **opti
         console.data(asdict(saved))
     else:
         console.show("\n".join(saved.lines()))
+    return EXIT_NO_VERDICT if saved.unproven else 0

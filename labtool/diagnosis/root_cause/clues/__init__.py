@@ -43,6 +43,7 @@ from labtool.diagnosis.root_cause.clues import (
     default_roles,
     dns,
     etcd,
+    expiry,
     host,
     kernel,
     kubeconfigs,
@@ -67,7 +68,7 @@ from labtool.model.plan.topology import Topology
 # Each group runs for all nodes before the next, whose causes are less deep.
 _NODE_CLUES = (
     (reset_node, units, host),
-    (credentials, kubeconfigs),
+    (credentials, kubeconfigs, expiry),
     (static_pods, unit_files, local_proxy, outdated_pods),
     (kernel, network),
     (consistency, controllers),

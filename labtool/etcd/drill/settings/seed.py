@@ -20,7 +20,7 @@ from labtool.errors import LabtoolError, PreflightError, UsageError
 from labtool.etcd import known_bugs
 from labtool.etcd.drill.settings.deployment import Deployment, version
 from labtool.operations.etcd import executables
-from labtool.operations.etcd.backup import contents, database_copy, snapshot_check
+from labtool.operations.etcd.backup import database_copy, snapshot_check
 from labtool.operations.etcd.backup.snapshot_check import FileStatus, WrongSnapshotError
 from labtool.operations.etcd.quantities import MIB, format_size
 
@@ -53,7 +53,6 @@ class Seed:
     etcdutl_seconds: float = 0.0
     changes: tuple[str, ...] = ()
     problems: tuple[str, ...] = ()
-    member_ids: frozenset[str] = frozenset()
 
     def __str__(self) -> str:
         size = format_size(self.status.size)
@@ -61,19 +60,14 @@ class Seed:
         return f"{self.source} ({size}, {keys})"
 
     def compare(self, cluster: ClusterStatus) -> Seed:
-        """Add a problem if this is not a recent backup of the cluster."""
+        """Add a problem if this backup is much older than the cluster's data."""
         saved = max(self.status.revision, 1)  # etcdutl reports 0 for an empty store, and etcd 1
         current = max(status.revision for status in cluster.statuses)
-        if self.member_ids and self.member_ids.isdisjoint(m.id for m in cluster.members):
-            problem = "has none of the current members: it is from another cluster, or outdated"
-        elif saved > current:
-            problem = f"is ahead of the cluster (revision {saved}, against {current})"
-        elif current - saved > min(saved - 1, _MAX_MISSING_REVISIONS):
-            # It lacks more than half of all writes, or a very large number of them.
-            problem = f"is far behind the cluster (revision {saved} of {current})"
-        else:
+        # It lacks more than half of all writes, or a very large number of them.
+        if current - saved <= min(saved - 1, _MAX_MISSING_REVISIONS):
             return self
-        return replace(self, problems=(*self.problems, f"The backup {problem}"))
+        problem = f"The backup is far behind the cluster (revision {saved} of {current})"
+        return replace(self, problems=(*self.problems, problem))
 
     def fit(self, settings: Deployment) -> Deployment:
         """Raise the quota if the data leaves no room for the drill's writes."""
@@ -172,4 +166,4 @@ def examine(file: Path, source: str, etcd: Path) -> Seed:
             f"{source} has storage version {status.version}, which etcd {local} cannot open",
             next_step="pass your cluster's etcd binary to --etcd",
         )
-    return Seed(source, file, status, member_ids=frozenset(contents.members(file, source)))
+    return Seed(source, file, status)

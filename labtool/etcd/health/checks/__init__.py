@@ -1,6 +1,6 @@
 """Lists the checks of `labtool etcd check` (docs/etcd/checks.md and docs/etcd/audit.md).
 
-S1 to S20 are the IDs of the health checks. A1 to A8 are the audit checks that --inventory adds.
+S1 to S20 are the IDs of the health checks. A1 to A9 are the audit checks that --inventory adds.
 
 certificates.py  served certificates and client authentication
 members.py       member lists, leader, term, data consistency and alarms
@@ -9,7 +9,7 @@ on_nodes.py      flags and files on the nodes, and the test restore of a snapsho
 hazards.py       unsafe flags, and the published bugs of the running versions
 audit.py         single points of failure in an existing cluster
 upgrade.py       the blockers that --upgrade-to reports, U1 to U4
-backup.py        the objects and keys of a backup, B1 and B2
+backup.py        the objects and keys of a backup, B1 to B3
 """
 
 from __future__ import annotations
@@ -93,6 +93,8 @@ AUDIT = (
                 audit.stale_members),
     HealthCheck("A7", "api-server-flags", "API server flags match", _HA, audit.api_server_flags),
     HealthCheck("A8", "zones", "zones", f"{_ETCD}/faq/", audit.zones),
+    HealthCheck("A9", "control-plane-certificates", "the control plane's other certificates",
+                _KUBEADM, audit.control_plane_certificates),
 )  # fmt: skip
 
 UPGRADE = (
@@ -112,7 +114,10 @@ BACKUP_OBJECTS = HealthCheck(
 BACKUP_KEYS = HealthCheck(
     "B2", "backup-keys", "the nodes have the backup's keys", _ENCRYPTION, backup.keys
 )
-BACKUP = (BACKUP_OBJECTS, BACKUP_KEYS)
+BACKUP_ORIGIN = HealthCheck(
+    "B3", "backup-origin", "the backup is of this cluster", f"{_GUIDE}/recovery/", backup.origin
+)
+BACKUP = (BACKUP_OBJECTS, BACKUP_KEYS, BACKUP_ORIGIN)
 
 
 def rehearsal(findings: Sequence[HealthFinding]) -> HealthCheck:
@@ -133,18 +138,20 @@ def listing() -> list[dict[str, Any]]:
             (UPGRADE, ["--upgrade-to"]),
             ((BACKUP_OBJECTS,), ["--read-objects"]),
             ((BACKUP_KEYS,), ["--read-objects", "--inventory"]),
+            ((BACKUP_ORIGIN,), ["--from"]),
         )
         for check in checks
     ]
 
 
-def select(
+def select(  # noqa: PLR0913 - one for each option that adds checks
     only: Sequence[str],
     skip: Sequence[str],
     *,
     audit: bool,
     upgrading: bool = False,
     reading: bool = False,
+    has_backup: bool = False,
 ) -> list[HealthCheck]:
     """Apply --only and --skip, each a list of comma-separated names or IDs.
 
@@ -160,10 +167,12 @@ def select(
         if included.isdisjoint(UPGRADE):
             included |= set(UPGRADE)
     if reading:
-        backup_checks = BACKUP if audit else (BACKUP_OBJECTS,)
+        backup_checks = (BACKUP_OBJECTS, BACKUP_KEYS) if audit else (BACKUP_OBJECTS,)
         known += backup_checks
         if included.isdisjoint(BACKUP):
             included |= set(backup_checks)
+    if has_backup:
+        known.append(BACKUP_ORIGIN)
     unavailable = (included | excluded) - set(known)
     if unavailable:
         first = min(unavailable, key=lambda check: check.id)

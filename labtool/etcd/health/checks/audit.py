@@ -1,6 +1,6 @@
 """Finds single points of failure in an existing cluster, for `labtool etcd check --inventory`.
 
-Each public function is one check, with an ID from A1 to A8. It examines the data collected from the
+Each public function is one check, with an ID from A1 to A9. It examines the data collected from the
 cluster (Evidence) and yields findings.
 """
 
@@ -13,12 +13,12 @@ from typing import Any
 
 from labtool.clients.etcd.responses import Member
 from labtool.etcd import settings
-from labtool.etcd.health.checks.certificates import check_validity
+from labtool.etcd.health.checks.certificates import check_validity, renewal
 from labtool.etcd.health.checks.on_nodes import drift
 from labtool.etcd.health.evidence import Evidence
-from labtool.etcd.health.finding import HealthFinding, Level, finding_for, skipped
+from labtool.etcd.health.finding import HealthFinding, Level, finding_for, not_observed, skipped
 from labtool.etcd.health.node_facts import ZONE_LABEL, NodeFacts
-from labtool.model.pki.x509_info import missing_names
+from labtool.model.pki.x509_info import days_left, missing_names
 from labtool.model.spec.quorum import failure_tolerance
 
 # The flags that normally differ between API servers.
@@ -32,9 +32,7 @@ def components(evidence: Evidence) -> Iterator[HealthFinding]:
     """A1: every node was inspected, and etcd and the API server run on more than one."""
     for node in evidence.machines:
         if node.error:
-            yield HealthFinding(
-                Level.WARNING, f"{node.name} was not inspected: {node.error}", node.name
-            )
+            yield HealthFinding(Level.WARNING, node.gap, node.name)
     for name, expected in (
         ("etcd", [(m, m.etcd) for m in evidence.machines if m.has_member]),
         ("kube-apiserver", [(m, m.apiserver) for m in evidence.machines if m.has_api]),
@@ -58,7 +56,9 @@ def kubelets(evidence: Evidence) -> Iterator[HealthFinding]:
     # `machines` are the inspected nodes, and `endpoint` is the API server that a kubelet uses.
     nodes = [m for m in evidence.machines if m.endpoint]
     for name in (m.name for m in evidence.machines if m.has_kubelet and not m.endpoint):
-        yield skipped(f"cannot read or resolve the server in the kubelet's kubeconfig on {name}")
+        yield not_observed(
+            f"cannot read or resolve the server in the kubelet's kubeconfig on {name}"
+        )
     if not nodes or not _servers(evidence):
         yield skipped("requires a running kubelet and API server")
         return
@@ -111,7 +111,9 @@ def service_account_keys(evidence: Evidence) -> Iterator[HealthFinding]:
     for signer in servers:
         # `signs` and `verifies` are digests of a server's token signing and verification keys.
         if not (signer.signs and signer.verifies):
-            yield skipped(f"cannot read the service account keys on {signer.name} with openssl")
+            yield not_observed(
+                f"cannot read the service account keys on {signer.name} with openssl"
+            )
             continue
         rejecting = [m.name for m in servers if m.verifies and signer.signs[0] not in m.verifies]
         names = ", ".join(rejecting or [m.name for m in servers if m.verifies])
@@ -132,7 +134,7 @@ def encryption_keys(evidence: Evidence) -> Iterator[HealthFinding]:
         try:
             keys[server.name] = _keys_by_resource(server)
         except (AttributeError, KeyError, TypeError):
-            yield skipped(f"cannot read the encryption configuration on {server.name}")
+            yield not_observed(f"cannot read the encryption configuration on {server.name}")
     if len(keys) <= 1:
         yield skipped(_NEEDS_TWO)
         return
@@ -193,7 +195,7 @@ def serving_certificates(evidence: Evidence) -> Iterator[HealthFinding]:
     unknown = _servers_with_unknown_address(evidence)
     for server in _servers(evidence):
         if not server.serving:
-            yield skipped(f"cannot read the API server certificate on {server.name}")
+            yield not_observed(f"cannot read the API server certificate on {server.name}")
             continue
         required = {"kubernetes.default.svc"}
         if "tls-sni-cert-key" not in server.apiserver:  # other certificates may cover these
@@ -217,8 +219,20 @@ def serving_certificates(evidence: Evidence) -> Iterator[HealthFinding]:
             member=server.name,
             advice="reissue it with these names (kubeadm: apiServer.certSANs)",
         )
-        fix = "renew it (kubeadm certs renew apiserver)"
-        yield check_validity(server.serving[0], subject, fix, server.name)
+        yield check_validity(server.serving[0], subject, renewal("apiserver"), server.name)
+
+
+def control_plane_certificates(evidence: Evidence) -> Iterator[HealthFinding]:
+    """A9: the client certificates and the CAs of the control plane are not about to expire."""
+    for node in evidence.machines:
+        for name, chain in node.control_plane.items():
+            if name.endswith("ca"):  # during a rotation, the file also has the former CA
+                subject, fix = f"the CA {name} on {node.name}", "rotate the CA"
+                yield check_validity(max(chain, key=days_left), subject, fix, node.name)
+            else:
+                subject = f"the certificate {name} on {node.name}"
+                fix = f"{renewal(name)}, and restart the component that uses it"
+                yield check_validity(chain[0], subject, fix, node.name)
 
 
 def _service_address(server: NodeFacts) -> set[str]:
@@ -238,7 +252,7 @@ def stale_members(evidence: Evidence) -> Iterator[HealthFinding]:
         if node := _node_of(evidence, member):
             yield HealthFinding(Level.OK, f"{subject} runs on {node.name}", name)
         elif name in alive:
-            yield skipped(f"{subject} runs on a node that was not inspected")
+            yield not_observed(f"{subject} runs on a node that was not inspected")
         elif candidates:
             yield HealthFinding(
                 Level.WARNING,

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from labtool.console import counted, summarize
 from labtool.etcd.health.evidence import ApiServerFiles, Evidence
-from labtool.etcd.health.finding import HealthFinding, Level, skipped
+from labtool.etcd.health.finding import HealthFinding, Impact, Level, not_observed, skipped
 from labtool.model import Json
 from labtool.node_scripts.etcd_probe import hash_words
 from labtool.operations.etcd.backup.reader import decryption
@@ -67,10 +67,37 @@ def objects(evidence: Evidence) -> Iterator[HealthFinding]:
             yield HealthFinding(
                 Level.FAILED, f"cannot read {problem}", advice=_FAILURES[obstacle.reason]
             )
+        elif obstacle.reason is Reason.KMS:
+            yield not_observed(problem)
         else:
             yield skipped(problem)
     yield from (HealthFinding(Level.WARNING, caveat) for caveat in backup.caveats)
     yield from map(skipped, backup.untested)
+
+
+def origin(evidence: Evidence) -> Iterator[HealthFinding]:
+    """Check that the snapshot of --from belongs to the cluster as it is now."""
+    data, cluster = evidence.contents, evidence.cluster
+    if not data:
+        yield skipped("the members in the backup were not read")
+        return
+    if not cluster.members:
+        yield not_observed("no member returned the member list")
+        return
+    current = max((status.revision for status in cluster.statuses), default=data.revision)
+    if data.members and not evidence.own_contents:
+        problem = "has none of the current members"
+    elif data.revision > current:
+        problem = f"is ahead of the cluster (revision {data.revision}, against {current})"
+    else:
+        yield HealthFinding(Level.OK, f"{data.source} matches the cluster's members and revision")
+        return
+    yield HealthFinding(
+        Level.WARNING,
+        f"{data.source} {problem}: it is from another cluster, or from before a rebuild or restore",
+        advice="take a new backup: labtool etcd snapshot --help",
+        impact=Impact.OUTAGE,
+    )
 
 
 def keys(evidence: Evidence) -> Iterator[HealthFinding]:
@@ -85,13 +112,15 @@ def keys(evidence: Evidence) -> Iterator[HealthFinding]:
         yield skipped("the keys on the nodes: the inventory has no control-plane node")
     for node in evidence.api_server_files:
         if node.error:
-            yield skipped(f"the keys on {node.name}: {node.error}")
+            yield not_observed(f"the keys on {node.name}: {node.error}")
             continue
         try:
             yield from [_key_on_node(backup, key, node) for key in needed]
             yield from _plaintext_on_node(backup, node)
         except (LookupError, TypeError, AttributeError):
-            yield skipped(f"the keys on {node.name}: its EncryptionConfiguration cannot be read")
+            yield not_observed(
+                f"the keys on {node.name}: its EncryptionConfiguration cannot be read"
+            )
 
 
 def _plaintext_on_node(backup: Readability, node: ApiServerFiles) -> Iterator[HealthFinding]:

@@ -73,6 +73,11 @@ def check_validity(cert: x509.Certificate, subject: str, fix: str, name: str = "
     )
 
 
+def renewal(name: str) -> str:
+    """Return the advice for a certificate outside a lab that expires, by kubeadm's name for it."""
+    return f"renew it (with kubeadm: kubeadm certs renew {name})"
+
+
 def _check_port(evidence: Evidence, name: str, port: str, probe: PortProbe) -> HealthFinding:
     address = probe.url.partition("://")[2]
     if probe.error:
@@ -86,9 +91,9 @@ def _check_port(evidence: Evidence, name: str, port: str, probe: PortProbe) -> H
         message = f"{name} does not use TLS on its {port} port {address}"
         return HealthFinding(Level.WARNING, message, name, impact=Impact.SECURITY)
     subject = f"the certificate on the {port} port of {name}"
-    fix = _renewal_advice(evidence, name, port)
-    finding = check_validity(probe.certificate, subject, fix, name)
     problems = certificate_problems(evidence, port, probe.url, probe.certificate)
+    fix = _renewal_advice(evidence, name, port, is_wrong=bool(problems))
+    finding = check_validity(probe.certificate, subject, fix, name)
     if finding.level is Level.FAILED:
         problems.append(finding.what.removeprefix(f"{subject} "))
     if not problems:
@@ -188,11 +193,13 @@ def _certificate_location(evidence: Evidence, name: str, port: str) -> str:
     return "its --peer-cert-file" if port == "peer" else "its --cert-file"
 
 
-def _renewal_advice(evidence: Evidence, name: str, port: str) -> str:
+def _renewal_advice(evidence: Evidence, name: str, port: str, *, is_wrong: bool) -> str:
     topology = evidence.target.topology
     if topology and evidence.target.node(name):
         return f"labtool certs renew {topology.name} etcd-{_CERTIFICATE_NAMES[port]} --node {name}"
-    return "reissue it with a SAN for each of the member's URLs; etcd reloads it automatically"
+    reissue = "reissue it with a SAN for each of the member's URLs"
+    fix = reissue if is_wrong else renewal(f"etcd-{_CERTIFICATE_NAMES[port]}")
+    return f"{fix}; etcd reloads it automatically"
 
 
 def _diagnosis_advice(evidence: Evidence, name: str) -> str:

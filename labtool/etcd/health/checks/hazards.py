@@ -1,6 +1,6 @@
 """Warns about settings and versions that can lose the data of a cluster that is healthy now.
 
-S19 and S20 never fail. known_bugs.py lists the flags and the bugs.
+known_bugs.py lists the flags and the bugs.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from packaging.version import Version
 from labtool.etcd import known_bugs
 from labtool.etcd.health.checks.on_nodes import NEEDS_NODES
 from labtool.etcd.health.evidence import Evidence
-from labtool.etcd.health.finding import HealthFinding, Level, skipped
+from labtool.etcd.health.finding import HealthFinding, Level, not_observed, skipped
 from labtool.etcd.upgrade_path import UpgradePath, latest_patch, minor
 from labtool.model.flags import parse_flags
 
@@ -29,7 +29,7 @@ def unsafe_flags(evidence: Evidence) -> Iterator[HealthFinding]:
 def _flags_on_nodes(evidence: Evidence) -> Iterator[HealthFinding]:
     for node in (m for m in evidence.machines if m.has_member):
         if not node.etcd:
-            yield skipped(f"cannot read etcd's settings on {node.name}")
+            yield not_observed(f"cannot read etcd's settings on {node.name}")
             continue
         safe = HealthFinding(Level.OK, f"{node.name} has no unsafe flags", node.name, limit="none")
         yield from _flag_warnings(node.name, node.etcd) or [safe]

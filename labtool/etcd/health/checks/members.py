@@ -15,7 +15,7 @@ from labtool.clients.etcd.data_hashes import outvoted
 from labtool.clients.etcd.quorum import describe, next_step, quorum, repair
 from labtool.clients.etcd.responses import NO_LEADER_ID, Hash, Member
 from labtool.etcd.health.evidence import TRIES, Evidence
-from labtool.etcd.health.finding import HealthFinding, Level, finding_for, skipped
+from labtool.etcd.health.finding import HealthFinding, Level, finding_for, not_observed, skipped
 from labtool.model.plan.node import peer_url
 from labtool.model.spec.quorum import failure_tolerance
 
@@ -197,7 +197,7 @@ def data_consistency(evidence: Evidence) -> Iterator[HealthFinding]:
     same = len({(h.compacted, h.value) for h in reported.values()}) == len(compacted)
     per_member = ", ".join(f"{name}: {h.value:08x}" for name, h in reported.items())
     if same and len(compacted) > 1:
-        yield skipped("members were compacting; run the check again")
+        yield not_observed("members were compacting; run the check again")
         return
     first = next(iter(reported.values()))
     yield finding_for(

@@ -12,9 +12,9 @@ from shlex import quote
 from urllib.parse import urlsplit
 
 from labtool.etcd import settings
-from labtool.etcd.health.checks.certificates import check_validity, is_loopback
+from labtool.etcd.health.checks.certificates import check_validity, is_loopback, renewal
 from labtool.etcd.health.evidence import Evidence
-from labtool.etcd.health.finding import HealthFinding, Level, finding_for, skipped
+from labtool.etcd.health.finding import HealthFinding, Level, finding_for, not_observed, skipped
 from labtool.etcd.health.node_facts import NodeFacts
 from labtool.model.pki.x509_info import missing_names, signed_by, usages
 from labtool.model.plan.node import ETCD_DATA
@@ -45,7 +45,7 @@ def api_servers(evidence: Evidence) -> Iterator[HealthFinding]:
         if topology or (node.client and evidence.trusted):
             yield _api_certificate(evidence, node)
         elif "etcd-certfile" in node.apiserver:
-            yield skipped(f"cannot read etcd's CA, or the --etcd-certfile on {node.name}")
+            yield not_observed(f"cannot read etcd's CA, or the --etcd-certfile on {node.name}")
 
 
 def _check_planned_servers(topology: Topology, node: NodeFacts) -> HealthFinding:
@@ -126,6 +126,7 @@ def _api_certificate(evidence: Evidence, node: NodeFacts) -> HealthFinding:
     elif usages(chain[0]) == {"serverAuth"}:
         problem = "is not valid for clientAuth"
     else:
+        fix = fix if topology else f"{renewal('apiserver-etcd-client')}, and restart the API server"
         return check_validity(chain[0], subject, fix, node.name)
     return HealthFinding(Level.FAILED, f"{subject} {problem}", node.name, advice=fix)
 
@@ -137,7 +138,7 @@ def data_directories(evidence: Evidence) -> Iterator[HealthFinding]:
     is_lab = evidence.target.topology is not None
     for node in (m for m in evidence.machines if m.has_member):
         if not node.data_dir:
-            yield skipped(f"cannot inspect the data directory on {node.name}")
+            yield not_observed(f"cannot inspect the data directory on {node.name}")
             continue
         path = node.etcd.get("data-dir", ETCD_DATA)
         mode, owner = node.data_dir["mode"], node.data_dir["uid"]

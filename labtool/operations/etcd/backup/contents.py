@@ -46,6 +46,7 @@ class Contents:
         defragmented, compacted: the predicted size after a defragmentation, without and with a
             preceding compaction.
         members: whether each member is recorded as a learner, by ID.
+        revision: the newest revision of any key.
     """
 
     source: str
@@ -57,6 +58,7 @@ class Contents:
     defragmented: int
     compacted: int
     members: dict[str, bool]
+    revision: int = 0
 
 
 @dataclass(slots=True)
@@ -115,7 +117,7 @@ def measure(file: Path, source: str) -> Contents:
     objects = Counter[str]()
     live = Counter[str]()
     old = Counter[str]()
-    seen = set()
+    seen, revision = set(), 0
     with opened(file, source) as database:
         fixed = _FIXED_PAGES * database.page_size
         buckets = database.buckets()
@@ -123,6 +125,7 @@ def measure(file: Path, source: str) -> Contents:
         latest = _Rewrite(database.page_size, written=fixed)  # only what a compaction keeps
         # In the bucket `key`, an entry's key is a revision, and its value contains the etcd key.
         for entry in buckets.pop(b"key"):  # the newest revision comes first
+            revision = revision or int.from_bytes(entry.key[:8])
             key = _key(database, entry)
             size = bbolt.LEAF.size + len(entry.key) + entry.length
             resource = resource_type(key)
@@ -151,6 +154,7 @@ def measure(file: Path, source: str) -> Contents:
         defragmented=everything.size,
         compacted=latest.size,
         members=members(file, source),
+        revision=revision,
     )
 
 

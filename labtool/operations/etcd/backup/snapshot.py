@@ -10,6 +10,7 @@ from pathlib import Path
 
 from labtool.clients.etcd import data_hashes, quorum
 from labtool.clients.etcd.cluster_status import ClusterStatus, MemberStatus, inspect_cluster
+from labtool.clients.etcd.responses import Hash
 from labtool.clients.etcd.target import Target
 from labtool.console import Console
 from labtool.errors import LabtoolError, UsageError
@@ -72,7 +73,7 @@ def save(target: Target, file: Path, console: Console) -> SavedSnapshot:
             )
     if not file.parent.is_dir():
         raise UsageError(f"directory not found: {file.parent}")
-    cluster = _mark_corrupt_members(inspect_cluster(target), console)
+    cluster, uncompared = _compare_members(inspect_cluster(target), console)
     member = _choose_source(cluster, console)
     partial = file.with_name(f".{file.name}.partial")
     sha256 = ""  # known once the download is complete
@@ -81,6 +82,8 @@ def save(target: Target, file: Path, console: Console) -> SavedSnapshot:
             sha256 = snapshot_check.save(target, member, partial)
             step.update(format_size(partial.stat().st_size))
         saved = _verify(target, member, partial, sha256, console)
+        if uncompared and not saved.unproven:
+            saved = _mark_unverified(saved, "", LabtoolError(uncompared), console)
         if target.topology and target.provider:
             encryption_configs = read_encryption_configs(
                 probe_control_plane(target.topology, target.provider, console)
@@ -99,15 +102,26 @@ def save(target: Target, file: Path, console: Console) -> SavedSnapshot:
     return saved
 
 
-def _mark_corrupt_members(cluster: ClusterStatus, console: Console) -> ClusterStatus:
-    """Count members with a wrong hash as diverged. A restore would spread their data."""
-    if len(cluster.with_quorum) <= quorum.quorum(cluster).needed:
-        return cluster  # none of them can be outvoted
+def _compare_members(cluster: ClusterStatus, console: Console) -> tuple[ClusterStatus, str]:
+    """Count members with a wrong hash as diverged. A restore would spread their data.
+
+    Returns:
+        The cluster, and why no other member confirms the data of the source, if none does.
+    """
+    if sum(not member.learner for member in cluster.members) == 1:
+        return cluster, ""
     candidates = replace(cluster, endpoints=cluster.with_quorum)
-    corrupt = data_hashes.outvoted(candidates, data_hashes.hashes(candidates))
+    hashes = data_hashes.hashes(candidates) if len(cluster.with_quorum) > 1 else {}
+    corrupt = data_hashes.outvoted(candidates, hashes)
     for name in corrupt:
         console.warn(f"skipping {name}: its data differs from that of the other members")
-    return replace(cluster, diverged=(*cluster.diverged, *corrupt))
+    cluster = replace(cluster, diverged=(*cluster.diverged, *corrupt))
+    reported = [h for name, h in hashes.items() if isinstance(h, Hash) and name not in corrupt]
+    if len(reported) <= 1:
+        return cluster, "the members were not compared, because only one could be read"
+    if len({(h.compacted, h.value) for h in reported}) > len({h.compacted for h in reported}):
+        return cluster, "the members have different data, and no majority shows which is right"
+    return cluster, ""
 
 
 def _choose_source(cluster: ClusterStatus, console: Console) -> MemberStatus:
@@ -138,7 +152,7 @@ def _choose_source(cluster: ClusterStatus, console: Console) -> MemberStatus:
 
 def _ambiguous_cluster_error(cluster: ClusterStatus) -> LabtoolError:
     target = cluster.target
-    recover_hint = f"{target.command('recover --keep')}; or " if target.topology else ""
+    recover_hint = f"{target.command('recover')}; or " if target.topology else ""
     snapshot_command = target.single_endpoint("URL").command("snapshot FILE")
     return LabtoolError(
         f"the endpoints of {target.name} belong to different etcd clusters",

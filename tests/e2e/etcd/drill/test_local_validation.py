@@ -66,7 +66,7 @@ def test_validation_only_reads_the_cluster_and_reports_none_of_its_data(user, sc
         result = user.run("etcd", "check", *connection(cluster), *options)
         assert {(s.revision, s.index) for s in inspect_cluster(cluster.target).statuses} == {before}
     version = deployment.version(etcd)
-    assert result.out.startswith("Passed. Checks: passed")
+    assert result.out.startswith("Healthy. Checks: healthy")
     assert f"Drill: passed on etcd {version}\n\nWhat to change" in result.out
     data = json.loads((report / "check.json").read_text())
     assert (data["passed"], data["versions"], data["verdict"]["warning"]) == (True, [version], "")

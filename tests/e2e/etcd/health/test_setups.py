@@ -97,7 +97,7 @@ def test_missing_etcd_tls_options_are_not_reported_as_quorum_loss(cluster, tmp_p
         results = levels("--endpoints", *args, "--report", tmp_path, code=1)
         assert not [check for check, seen in results.items() if "failed" in seen]
         assert results["S7"] == {"skipped"}
-    assert "Inconclusive" in (tmp_path / "check.html").read_text()
+    assert "Not observed" in (tmp_path / "check.html").read_text()
     assert ET.parse(tmp_path / "check.xml").getroot().get("failures") == "1"  # noqa: S314
 
 

@@ -174,7 +174,7 @@ def test_api_that_serves_requests_is_not_ready_if_all_servers_fail_readyz(unread
     data = asdict(healthy)
     for node in unready:
         data["nodes"][node]["components"]["kube-apiserver"]["health"]["status"] = 500
-    assert status._api_state(topology, Observation.from_dict(data)) == state
+    assert summary.api_state(topology, Observation.from_dict(data)) == state
 
 
 def test_only_the_workloads_that_lack_ready_pods_are_listed(monkeypatch):

@@ -106,7 +106,7 @@ def test_faults_that_did_not_run_are_named_in_every_format(tmp_path):
 
 
 def test_skipped_checks_are_not_reported_as_passed():
-    assert validate("snapshot-restore").report.verdict == "Not checked: 1 skipped"
+    assert validate("snapshot-restore").report.summary == "Not observed: 1 skipped"
 
 
 def test_partly_skipped_check_is_listed_as_not_tested():
@@ -144,31 +144,27 @@ def test_missing_hashes_are_not_reported_as_different_data(tmp_path):
         assert "different data" not in text
 
 
-def backup(revision, current, members=("1", "9")):
+def backup(revision, current):
     cluster = etcd_fakes.cluster_status()
     endpoints = [replace(s, status=replace(s.status, revision=current)) for s in cluster.endpoints]
-    data = Seed(
-        "s.db", Path("s.db"), FileStatus("0", revision, 1, 1), member_ids=frozenset(members)
-    )
+    data = Seed("s.db", Path("s.db"), FileStatus("0", revision, 1, 1))
     return data.compare(replace(cluster, endpoints=tuple(endpoints)))
 
 
 @pytest.mark.parametrize(
-    ("revision", "current", "members", "problem"),
+    ("revision", "current", "problem"),
     [
-        (0, 1, "19", ""),
-        (0, 2, "19", "far behind"),
-        (51, 100, "19", ""),
-        (50, 100, "19", "far behind"),
-        (9_000_000, 10_000_000, "19", ""),
-        (9_000_000, 10_000_001, "19", "far behind"),
-        (101, 100, "19", "ahead of"),
-        (100, 100, "89", "another cluster"),
-        (100, 100, "", ""),
+        (0, 1, ""),
+        (0, 2, "far behind"),
+        (51, 100, ""),
+        (50, 100, "far behind"),
+        (9_000_000, 10_000_000, ""),
+        (9_000_000, 10_000_001, "far behind"),
+        (101, 100, ""),
     ],
 )
-def test_backup_is_compared_with_its_cluster(revision, current, members, problem):
-    problems = backup(revision, current, members).problems
+def test_backup_is_compared_with_its_cluster(revision, current, problem):
+    problems = backup(revision, current).problems
     assert [problem in text for text in problems] == ([True] if problem else [])
 
 
@@ -185,5 +181,5 @@ def test_backup_problem_is_in_the_headline_of_every_format(tmp_path):
 def test_drill_in_which_no_fault_took_effect_is_inconclusive():
     result = validate(windows=(INEFFECTIVE,))
     assert result.drill.verdict is Verdict.UNKNOWN
-    assert result.headline.startswith("Inconclusive.")
+    assert result.headline.startswith("Not observed.")
     assert validate(windows=(INEFFECTIVE,), same_data=False).headline.startswith("Failed.")

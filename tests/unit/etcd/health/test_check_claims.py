@@ -47,7 +47,7 @@ def reissue(original, first_day, last_day):
 def test_report_of_only_skipped_checks_does_not_pass(tmp_path):
     data, _, page = (f.read_text() for f in report("data-directory", machines=()).write(tmp_path))
     assert '"passed": false' in data
-    assert 'verdict bad">Not checked: 1 skipped' in page
+    assert 'verdict bad">Not observed: 1 skipped' in page
 
 
 def test_safe_command_line_passes_although_the_environment_is_unknown():
@@ -56,7 +56,7 @@ def test_safe_command_line_passes_although_the_environment_is_unknown():
 
 def test_verdict_counts_partly_skipped_checks():
     result = report("data-directory", machines=(fake_node(1), NOT_INSPECTED))
-    assert result.verdict == "Passed: 1 ok; 1 partly skipped"
+    assert result.summary == "Not observed: 1 ok; 1 partly skipped"
 
 
 @pytest.mark.parametrize("check", ["member-lists", "data-consistency", "etcd-flags"])
