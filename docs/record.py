@@ -126,10 +126,10 @@ def _ui(browser: Browser) -> None:
         _click(page, "Pause m1")
         expect(page.locator(".diagnosis")).to_contain_text("m1 is paused")
         expect(page.locator(".chip.leader")).to_have_count(3)
-        expect(page.locator(".diagnosis")).to_contain_text("Problems: 1")
+        expect(page.locator(".diagnosis")).to_contain_text("Degraded")
         page.screenshot(path=_IMAGES / "ui.png")
         _click(page, "Restore m1")
-        expect(page.locator(".diagnosis")).to_contain_text("No problems found")
+        expect(page.locator(".diagnosis")).to_contain_text("Healthy")
 
         _start_lesson(page, "Take the guided tour", 3)
         page.locator(".snippet .run").first.click()

@@ -18,6 +18,7 @@ from labtool.errors import ProviderError, UsageError
 from labtool.model import Json
 from labtool.model.plan.components import RunsAs
 from labtool.model.state import operations
+from labtool.operations.lifecycle import tmp_files
 from labtool.provision.providers import guest_faults
 from labtool.provision.providers.docker import DockerProvider
 from labtool.provision.providers.guest_faults import GuestFault
@@ -33,7 +34,10 @@ def snapshot(session: UiSession, parameters: Parameters) -> Json:
 
 def diagnosis(session: UiSession, _: Parameters, *, force: bool = False) -> Json:
     """Return the latest diagnosis, and start the next one if it is due or `force` is set."""
-    return session.diagnoser.poll(session.live.snapshot, force=force)
+    current = session.live.current()
+    result = session.diagnoser.poll(current, force=force)
+    # Without a snapshot, nothing shows that an earlier result still holds.
+    return result if current else result | {"outdated": True}
 
 
 def explanation(session: UiSession, parameters: Parameters) -> Json:
@@ -88,9 +92,14 @@ def power(session: UiSession, parameters: Parameters) -> Json:
     node = topology.node(parameters["node"])
     if not isinstance(provider, DockerProvider):
         raise UsageError("labtool cannot stop or start the hosts of an SSH lab")
+
+    def stop() -> None:
+        tmp_files.archive(topology, provider, [node])
+        provider.kill(topology, [node])
+
     restore = guest_faults.restore if node in topology.vm_nodes else provider.start
     actions: dict[str, Callable[[], object]] = {
-        "stop": partial(provider.kill, topology, [node]),
+        "stop": stop,
         "pause": partial(provider.pause, topology, [node]),
         "restore": partial(restore, topology, [node]),
         "cut-power": partial(guest_faults.cut_power, topology, [node]),

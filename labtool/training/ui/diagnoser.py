@@ -15,11 +15,12 @@ from dataclasses import asdict
 
 from labtool import parallel
 from labtool.diagnosis.diagram.snapshot import RUNNING, LinkState, Snapshot
-from labtool.diagnosis.root_cause import examine
+from labtool.diagnosis.root_cause import examine, health
 from labtool.errors import LabtoolError
 from labtool.model import Json
 from labtool.model.plan.topology import Topology
 from labtool.provision.providers import Provider
+from labtool.verdict import Verdict
 
 # A change is diagnosed when the lab has settled, or after the longer time if it keeps changing.
 _SETTLE_SECONDS, _UNSETTLED_SECONDS = 3, 20
@@ -31,11 +32,10 @@ _MAX_REST_SECONDS = 15
 
 
 def diagnose(topology: Topology, provider: Provider) -> Json:
-    """Return the causes and notes that `labtool status` reports, if the lab has a cluster."""
+    """Return the verdict, causes and notes that `labtool status` reports."""
     observation, diagnosis = examine.examine(topology, provider)
-    if observation.api is None and not diagnosis.causes:
-        return {"no_cluster": True}
-    return asdict(diagnosis)
+    result = health.assess(topology, observation, diagnosis)
+    return {"health": result.verdict, "reason": result.reason, **asdict(diagnosis)}
 
 
 class Diagnoser:
@@ -96,12 +96,12 @@ class Diagnoser:
             self._restart_at = now + _SETTLE_SECONDS
         self._down_nodes = down_nodes
 
-    def _record_health(self, health: object, now: float) -> None:
-        if health == self._health:
+    def _record_health(self, current: object, now: float) -> None:
+        if current == self._health:
             return
         if self._health == self._started_health:
             self._first_change_at = now
-        self._health, self._changed_at = health, now
+        self._health, self._changed_at = current, now
 
     def _is_due(self, now: float) -> bool:
         if self._started_health is None:
@@ -125,7 +125,7 @@ class Diagnoser:
         try:
             result = self._run()
         except (LabtoolError, OSError) as error:
-            result = {"error": str(error)}
+            result = {"health": Verdict.NOT_OBSERVED, "error": str(error)}
         return result | {"time": time.time()}, self._clock()
 
 

@@ -34,19 +34,30 @@ class Live:
             LabtoolError: the lab cannot be observed.
         """
         with self._changed:
-            self._used = time.monotonic()
-            self._monitor = self._monitor or Monitor(self._topology, self._provider, self._receive)
+            self._keep_sampling()
             if self._latest is None or str(self._version) == version:
                 self._changed.wait(_WAIT_SECONDS)
-            if isinstance(self._latest, LabtoolError):
-                raise self._latest
-            return str(self._version), None if str(self._version) == version else self._latest
+            latest = self._snapshot()
+            return str(self._version), None if str(self._version) == version else latest
 
-    @property
-    def snapshot(self) -> Snapshot | None:
-        """The latest snapshot, or None if there is none."""
-        latest = self._latest
-        return latest if isinstance(latest, Snapshot) else None
+    def current(self) -> Snapshot | None:
+        """Return the latest snapshot without waiting, or None if there is none yet.
+
+        Raises:
+            LabtoolError: the lab cannot be observed.
+        """
+        with self._changed:
+            self._keep_sampling()
+            return self._snapshot()
+
+    def _keep_sampling(self) -> None:
+        self._used = time.monotonic()
+        self._monitor = self._monitor or Monitor(self._topology, self._provider, self._receive)
+
+    def _snapshot(self) -> Snapshot | None:
+        if isinstance(self._latest, LabtoolError):
+            raise self._latest
+        return self._latest
 
     def _receive(self, latest: Snapshot | LabtoolError) -> None:
         with self._changed:

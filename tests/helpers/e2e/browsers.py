@@ -67,24 +67,47 @@ def type_command(page, line):
     page.keyboard.press("Enter")
 
 
+def assert_fits(page):
+    """Assert that the page does not scroll sideways, and that its navigation shows every link."""
+    width = page.viewport_size["width"]
+    assert page.evaluate("document.documentElement.scrollWidth") <= width
+    for link in page.locator("#top a").all():
+        expect(link).to_be_in_viewport(ratio=0.99)
+
+
 @contextmanager
-def open_ui(cli, lab, directory, launch=chromium, seconds=60):
-    """Yield a page of `labtool ui`, which must raise no errors. `directory` receives the logs."""
-    log, out, errors = directory / "ui.log", directory / "ui.url", []
+def serving_ui(cli, lab, directory, *options):
+    """Yield the URL of `labtool ui`, which must exit cleanly. `directory` receives the logs."""
+    log, out = directory / "ui.log", directory / "ui.url"
     with out.open("wb") as sink:
-        job = cli.start("ui", lab, "--no-browser", "--lang=en", log=log, out=sink)
+        job = cli.start("ui", lab, "--no-browser", "--lang=en", *options, log=log, out=sink)
     try:
-        with sync_playwright() as playwright:
-            page = launch(playwright).new_page(viewport={"width": 1440, "height": 900})
-            page.set_default_timeout(pace.scaled(seconds) * 1000)
-            expect.set_options(timeout=pace.scaled(seconds) * 1000)
-            page.on("pageerror", lambda error: errors.append(error))  # noqa: PLW0108 - no built-in
-            page.goto(until(out.read_text, 60, "the URL").strip())
-            yield page
+        yield until(out.read_text, 60, "the URL").strip()
     finally:
         code = press_ctrl_c(job)
-    assert (code, errors) == (0, [])
+    assert code == 0
     assert "Traceback" not in log.read_text()
+
+
+@contextmanager
+def new_page(launch=chromium, seconds=60):
+    """Yield an empty page, whose scripts must raise no errors."""
+    errors = []
+    with sync_playwright() as playwright:
+        page = launch(playwright).new_page(viewport={"width": 1440, "height": 900})
+        page.set_default_timeout(pace.scaled(seconds) * 1000)
+        expect.set_options(timeout=pace.scaled(seconds) * 1000)
+        page.on("pageerror", lambda error: errors.append(error))  # noqa: PLW0108 - no built-in
+        yield page
+    assert errors == []
+
+
+@contextmanager
+def open_ui(cli, lab, directory, launch=chromium, seconds=60):
+    """Yield a page of `labtool ui`. `directory` receives the logs."""
+    with serving_ui(cli, lab, directory) as url, new_page(launch, seconds) as page:
+        page.goto(url)
+        yield page
 
 
 def assert_ui_works(cli, lab, directory, launch=chromium):
@@ -94,7 +117,7 @@ def assert_ui_works(cli, lab, directory, launch=chromium):
 
 
 def _tour(page, picture):
-    expect(page.locator(".diagnosis")).to_contain_text("No problems found")
+    expect(page.locator(".diagnosis")).to_contain_text("Healthy")
     expect(page.locator(".chip.leader")).to_have_count(3)
     expect(page.locator(".node.failed, .chip.failed, .missing[data-from]")).to_have_count(0)
     screenshot(page, f"{picture}-cluster")

@@ -24,9 +24,10 @@ async function request(url, options) {
   if (!response || (response.status >= 502 && !response.headers.get("Content-Type")?.includes("json"))) {
     throw Object.assign(new Error(unreachable()), { offline: true });
   }
-  if (response.status === 423) dispatchEvent(new Event("labchange"));
+  const locked = response.status === 423; // a task hides the view
+  if (locked) dispatchEvent(new Event("labchange"));
   const body = await response.json();
-  if (!response.ok) throw Object.assign(new Error(t(body.error)), { offline: body.offline || response.status === 403 });
+  if (!response.ok) throw Object.assign(new Error(t(body.error)), { locked, offline: body.offline || response.status === 403 });
   return body;
 }
 

@@ -1,5 +1,6 @@
 // The Dashboard view: the cluster's objects as kubectl lists them.
 import { get, repeat } from "./api.js";
+import { verdictLink } from "./diagnosis.js";
 import { badge, button, closeButton, empty, failure, fill, h, loading, logText, option, section, sourceText, tabs } from "./dom.js";
 import { t } from "./i18n.js";
 
@@ -65,7 +66,7 @@ export function dashboardView(lab, signal) {
         { onclick: () => inspect(row) },
         h("td", button(row.cells[0], null, "text")),
         withNamespace && h("td.muted", row.namespace),
-        others.map((column, index) => cell(column, String(row.cells[index + 1] ?? ""))),
+        others.map((column, index) => cell(column, String(row.cells[index + 1] ?? ""), row.cells[listing.columns.indexOf("Ready")])),
       );
     const head = [first, withNamespace && "Namespace", ...others].map((name) => name && h("th", name));
     fill(
@@ -87,12 +88,19 @@ export function dashboardView(lab, signal) {
 
   reset();
   repeat(load, 5000, signal);
-  return h("div.view.dashboard", menu, h("div.column.grow", h("div.row.wrap", title, search, namespaces), body), side);
+  const verdict = !lab.hidden.includes("cluster") && verdictLink(signal);
+  return h("div.view.dashboard", menu, h("div.column.grow", verdict, h("div.row.wrap", title, search, namespaces), body), side);
 }
 
-function cell(column, text) {
-  if (column === "Status" || text === "Warning") {
-    return h("td", badge(text, GOOD.test(text) ? "good" : BAD.test(text) ? "bad" : "warn"));
-  }
+/** `ready` is a pod's count of ready containers, such as "1/2". A pod is Running even if none is. */
+function statusTone(status, ready = "") {
+  const [up, all] = ready.split("/");
+  if (status === "Running" && all && up !== all) return "warn";
+  if (GOOD.test(status)) return "good";
+  return BAD.test(status) ? "bad" : "warn";
+}
+
+function cell(column, text, ready) {
+  if (column === "Status" || text === "Warning") return h("td", badge(text, statusTone(text, ready)));
   return h(column === "Message" ? "td.message" : text === "<none>" ? "td.muted" : "td", text);
 }

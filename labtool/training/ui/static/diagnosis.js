@@ -1,10 +1,33 @@
-// The causes, warnings and notes that `labtool status` reports. They quote logs and files.
+// The verdict, causes, warnings and notes that `labtool status` reports. They quote logs and files.
 import { get, post, repeat } from "./api.js";
 import { badge, button, copyable, failure, fill, h, spinner } from "./dom.js";
 import { t } from "./i18n.js";
 
+const VERDICTS = {
+  healthy: { tone: "good", label: () => t("Healthy") },
+  degraded: { tone: "warn", label: () => t("Degraded") },
+  failed: { tone: "bad", label: () => t("Failed") },
+  "not observed": { tone: "muted", label: () => t("Not observed") },
+};
+
+/** Returns the latest diagnosis. If the request fails, the lab was not observed. */
+const latestDiagnosis = (send, signal) =>
+  send("cluster/diagnosis", {}, signal).catch(({ message, offline, locked }) => ({ health: "not observed", error: !offline && message, locked }));
+
+/** Only the verdict, as a link to the Cluster view. It is hidden during a task, as that view is. */
+export function verdictLink(signal) {
+  const element = h("a.row.verdict", { href: "#cluster", hidden: true });
+  async function update() {
+    const latest = await latestDiagnosis(get, signal);
+    element.hidden = Boolean(latest.locked);
+    fill(element, headline(latest));
+  }
+  repeat(update, 3000, signal);
+  return element;
+}
+
 export function diagnosisPanel(signal) {
-  const state = h("div.row.grow", { role: "status" });
+  const state = h("div.row.grow.verdict", { role: "status" });
   const causeList = h("div.causes");
   const noteCounts = h("summary");
   const noteList = h("div");
@@ -14,7 +37,7 @@ export function diagnosisPanel(signal) {
   let shownState, shownFindings;
 
   async function update(send) {
-    const latest = await send("cluster/diagnosis", {}, signal).catch((error) => ({ error: error.message }));
+    const latest = await latestDiagnosis(send, signal);
     const { causes = [], notes = [], error } = latest;
     if (JSON.stringify(latest) === shownState) return;
     shownState = JSON.stringify(latest);
@@ -40,14 +63,15 @@ export function diagnosisPanel(signal) {
   return element;
 }
 
-function headline({ causes, error, no_cluster, time, running, outdated }) {
-  const clock = time && h("span.muted", new Date(time * 1000).toLocaleTimeString("en-GB"));
-  const line = (tone, text) => [running ? spinner() : h(`span.dot.${tone}`), h("strong", text), clock];
-  if (error) return line("warn", t("The diagnosis failed"));
-  if (outdated || !time) return [spinner(), h("strong", t("Diagnosing…"))];
-  if (no_cluster) return line("warn", t("The lab has no cluster yet"));
-  if (causes.length) return line("bad", t("Problems: {count}", { count: causes.length }));
-  return line("good", t("No problems found"));
+function headline({ health, reason, time, running, outdated }) {
+  // If the lab has changed, a fault stays until the next diagnosis has replaced it, but success does not.
+  if (!health || (outdated && health === "healthy")) return [spinner(), h("strong", t("Diagnosing…"))];
+  const { tone, label } = VERDICTS[health];
+  return [
+    running || outdated ? spinner() : h(`span.dot.${tone}`),
+    h("span", h("strong", label()), reason && `: ${t(reason)}`),
+    time && h("time.muted", new Date(time * 1000).toLocaleTimeString("en-GB")),
+  ];
 }
 
 function setting({ node, file, object, field, line, actual, expected }) {

@@ -4,7 +4,7 @@ import { button, empty, failure, field, fill, h, option, reportFrame, saveButton
 import { t } from "./i18n.js";
 import { jobRunner } from "./job.js";
 
-export function reportsView(lab, signal) {
+export function reportsView(_lab, signal) {
   const area = h("select", option("", t("All checks")));
   const fault = h("select");
   const verify = button(t("Run verify"), () => job.run("verify", { area: area.value }), "primary");

@@ -5,7 +5,7 @@ import { jobRunner } from "./job.js";
 
 const form = { source: "pod", namespace: "default", manifest: "" };
 
-export function traceView(lab, signal) {
+export function traceView(_lab, signal) {
   const bound = (name) => ({ value: form[name], spellcheck: false, oninput: ({ target }) => (form[name] = target.value) });
   const placeholder = t("Paste YAML with a Pod, Deployment or Job. Its objects are deleted after the trace.");
   const manifest = h("textarea", { ...bound("manifest"), rows: 9, placeholder, ariaLabel: t("Manifest") });

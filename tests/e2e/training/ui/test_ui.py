@@ -119,7 +119,7 @@ def test_ui_shows_component_details_by_keyboard_and_in_russian(page):
 def test_ui_shows_the_diagnosis_of_a_wrong_scheduler_flag_as_text(small_lab, page):
     panel, manifests = page.locator(".diagnosis"), "/etc/kubernetes/manifests"
     scheduler = f"{manifests}/kube-scheduler.yaml"
-    expect(panel).to_contain_text("No problems found")
+    expect(panel).to_contain_text("Healthy")
     screenshot(page, "diagnosis-healthy")
     with small_lab.at_risk():
         manager = f"{manifests}/kube-controller-manager.yaml"
@@ -160,7 +160,7 @@ def test_ui_shows_the_diagnosis_of_a_wrong_scheduler_flag_as_text(small_lab, pag
         small_lab.script("m1", f"cat /root/kube-controller-manager.yaml > {manager}")
         expect(page.locator(".chip.failed")).to_have_count(0)
         click(page, "Check again")
-        expect(panel).to_contain_text("No problems found")
+        expect(panel).to_contain_text("Healthy")
 
 
 def test_ui_dashboard_escapes_markup_and_hides_secrets(ha_lab, page):
@@ -452,7 +452,7 @@ def test_ui_shows_the_new_etcd_leader_after_the_old_one_fails(ha_lab, page, acti
         assert ha_lab.states()[old] == state
         assert ha_lab.is_etcd_leader(leader.inner_text())
         expect(page.locator(".chip.leader")).to_have_count(3)
-        expect(page.get_by_text(re.compile(r"^Problems: \d"))).to_be_visible()
+        expect(page.locator(".verdict")).to_contain_text("Degraded")
         screenshot(page, f"cluster-{state}")
         click(page, f"Restore {old}")
         expect_healthy(page)

@@ -4,14 +4,19 @@ from __future__ import annotations
 
 import threading
 import time
+from contextlib import closing
 from dataclasses import replace
+from unittest.mock import Mock
 
 import pytest
 
 from labtool.diagnosis.diagram.snapshot import Connection, Instance, LinkState, NodeState, Snapshot
 from labtool.errors import ProviderError
+from labtool.training.ui import cluster
 from labtool.training.ui.diagnoser import Diagnoser
+from labtool.training.ui.session import Parameters, UiSession
 from labtool.wait import poll
+from tests.helpers.plans import plan
 
 
 def snapshot(state="running"):
@@ -142,7 +147,9 @@ def test_web_ui_diagnoses_on_request_and_discards_the_result_after_a_long_absenc
 def test_web_ui_shows_why_a_diagnosis_failed_and_does_not_repeat_it_at_once():
     page = Page(error=ProviderError("Docker does not respond"))
     page.watch(10, lambda _: snapshot())
-    assert "Docker does not respond" in page.poll(snapshot())["error"]
+    result = page.poll(snapshot())
+    assert result["health"] == "not observed"
+    assert "Docker does not respond" in result["error"]
     assert page.starts == [0]
 
 
@@ -152,3 +159,13 @@ def test_web_ui_raises_an_unexpected_error_of_a_diagnosis_only_once():
         page.poll(snapshot())
     page.watch(20, lambda now: None if now > 10 else snapshot())
     assert page.starts == [0]
+
+
+def test_web_ui_does_not_repeat_a_healthy_verdict_while_the_nodes_cannot_be_listed():
+    provider = Mock(**{"states.side_effect": OSError("the daemon has stopped")})
+    session, page = UiSession(plan(), provider, "en", None), Page()
+    page.poll(snapshot())
+    session.diagnoser = page.diagnoser
+    results = (cluster.diagnosis(session, Parameters()) for _ in poll(60, every=0.01))
+    with closing(session), pytest.raises(ProviderError, match="the daemon has stopped"):
+        next(result for result in results if not result["outdated"])
