@@ -75,16 +75,23 @@ def complete(request: LabSpec, existing: Topology | None, state: Path | None) ->
     if named.get("images"):
         named["images"] = list(dict.fromkeys((*stored.get("images", ()), *named["images"])))
     values = _overlaid(stored, named) | {"lock": request.lock}
+    kept = (name for name in _unnamed(stored, named, defaults) if _is_changeable(name))
+    return Completed(_validated(values, existing), tuple(kept))
+
+
+def _validated(values: dict[str, Any], existing: Topology) -> LabSpec:
+    # An inventory decides these, and may describe what lab.yaml cannot, such as only etcd nodes.
+    from_hosts = ("topology", "node_names") if existing.over_ssh else ()
+    checked = {field: value for field, value in values.items() if field not in from_hosts}
     try:
-        spec = lab_yaml.rebuild(values, f"the request for the existing lab {existing.name}")
+        spec = lab_yaml.rebuild(checked, f"the request for the existing lab {existing.name}")
     except SpecError as error:
         error.next_step = (
             "the lab keeps each stored setting that you do not name. Set it too, return it to its "
             "default with --unset NAME, or use --name to create a second lab"
         )
         raise
-    kept = (name for name in _unnamed(stored, named, defaults) if _is_changeable(name))
-    return Completed(spec, tuple(kept))
+    return spec.model_copy(update={"topology": values["topology"]}) if from_hosts else spec
 
 
 def _is_changeable(name: str) -> bool:

@@ -206,8 +206,8 @@ def test_bundle_of_an_untested_release_is_reported_as_incomplete_only_if_it_is(
     go_offline(upstream)
     contents = offline_bundle.Contents("0.5.0", VERSION, "x86_64", (), ())
     monkeypatch.setattr(offline_bundle, "load", lambda *_: contents)
-    assert cli.run(["bundle", "load", "class.bundle"]) == 0
+    assert cli.run(["bundle", "load", "class.bundle", "--yes"]) == 0
     assert "lacks artifacts" not in " ".join(capsys.readouterr().err.split())
     shutil.rmtree(builder.entry(part_named(UPCOMING, "coredns")).path)
-    assert cli.run(["bundle", "load", "class.bundle"]) == 0
+    assert cli.run(["bundle", "load", "class.bundle", "--yes"]) == 0
     assert "lacks artifacts" in " ".join(capsys.readouterr().err.split())

@@ -25,7 +25,11 @@ from tests.fakes.inspected_hosts import inspected_host
 def plan(monkeypatch, tmp_path):
     monkeypatch.setattr(standalone.node_archive, "ensure", lambda *_, **__: None)
     console = Console(quiet=True)
-    return lambda hosts: standalone.plan({"name": "mine"}, hosts, tmp_path / "hosts", console)
+
+    def run(hosts, **settings):
+        return standalone.plan({"name": "mine", **settings}, hosts, tmp_path / "hosts", console)
+
+    return run
 
 
 @pytest.mark.parametrize(("role", "labs"), [(Role.MASTER, ["mine"]), (Role.ETCD, [])])
@@ -38,6 +42,19 @@ def test_standalone_playbook_plan_is_stable_and_rejects_different_hosts(plan, ro
     assert plan(hosts) == first
     with pytest.raises(UsageError, match="host3"):
         plan(hosts[:2])
+
+
+@pytest.mark.parametrize("role", [Role.MASTER, Role.ETCD])
+def test_standalone_playbook_keeps_a_setting_until_it_is_unset(plan, role):
+    def etcd_flags(**settings):
+        hosts = [inspected_host(number, role) for number in (1, 2, 3)]
+        return plan(hosts, **settings)["lab"]["spec"]["extra_args"]["etcd"]
+
+    assert etcd_flags(extra_args={"etcd": {"log-level": "warn"}}) == {"log-level": "warn"}
+    assert etcd_flags() == {"log-level": "warn"}
+    assert etcd_flags(unset=["extra_args.etcd.log-level"]) == {}
+    with pytest.raises(UsageError, match="--enable-v2 was removed"):
+        etcd_flags(extra_args={"etcd": {"enable-v2": "true"}})
 
 
 def test_standalone_playbook_plan_rejects_host_of_another_lab(plan):
