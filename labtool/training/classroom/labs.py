@@ -134,12 +134,13 @@ def reset(name: str, student: Student, console: Console) -> None:
 
 
 def saves_and_scores(name: str, students: Sequence[Student]) -> list[str]:
-    """Describe the saves and exam scores that are deleted with these students' labs."""
+    """Describe the saves, scores and progress that are deleted with these students' labs."""
     labs = [student.lab for student in students if _owns_data(name, student)]
     saves = [f"{lab_name}/{save}" for lab_name in labs for save in catalog.names(lab_name)]
     saves += [f"{s.lab}/{save}" for s in students for save in mirror.state(name, s.lab).saves]
     examined = [name for name in labs if score_history.files(name) or exam.is_running(name)]
-    groups = {"saves": saves, "the exam scores of": examined}
+    solvers = [name for name in labs if progress.own_file(name).exists() and progress.solved(name)]
+    groups = {"saves": saves, "the exam scores of": examined, "the solved tasks of": solvers}
     return [f"{title} {', '.join(items)}" for title, items in groups.items() if items]
 
 

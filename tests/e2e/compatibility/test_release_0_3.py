@@ -133,7 +133,7 @@ def test_class_from_release_0_3_keeps_its_links_and_course_progress(cli, old_cla
         assert progress(trainer) == (both, "basics/long", 2)
 
         # The reset returns to the save that the old release made.
-        cli.run("class", "assign", name, "basics/short", timeout=900)
+        cli.run("class", "assign", name, "basics/short", "--yes", timeout=900)
         on_node(lab, "test", "-e", "/root/first", code=1)
         assert progress(trainer) == (both, "basics/short", 0)
 

@@ -321,6 +321,12 @@ class TestOneNode:
         user.run("scenario", "reset")
 
     @pytest.mark.release("variant")
+    def test_timer_of_an_exam_outlives_the_command_that_started_it(self, user):
+        user.run("exam", "start", "--only=clone/scenarios/set-namespace-limits", "--minutes=1")
+        until(lambda: user.run("exam", "status", "--json").data["graded"], 180, "the timer")
+        user.run("exam", "end", code=1)
+
+    @pytest.mark.release("variant")
     def test_stop_and_start_leave_the_lab_unchanged(self, user):
         user.run("stop")
         assert not user.daemon.api.containers()

@@ -236,6 +236,17 @@ def test_reachable_host_is_cleaned_and_forgotten_when_it_is_removed(run, create,
     assert [host.name for host in record.read("k8s").hosts] == ["a"]
 
 
+def test_student_who_moves_is_graded_on_the_old_host_first(run, create, hosts):
+    create(hosts, "1-node", "--students=1")
+    exams.announce("k8s", taken := exam.Exam(1, 5, (SCENARIO,), began=1, supervised=True))
+    with hosts[0].entered():
+        exam.save("k8s-1", taken)
+    run("reset", "k8s-1", "--host=b", "--yes")
+    (score,) = json.loads(run("exam", "scores", "--json").out)["scores"]
+    # Only a final report counts the time of the open task.
+    assert (score["state"], score["minutes"]) == ("finished", 5)
+
+
 def test_exam_that_was_ended_without_its_host_does_not_resume(run, create, hosts):
     create(hosts[:1], "1-node", "--students=1")
     exams.announce("k8s", taken := exam.Exam(1, 5, (SCENARIO,), began=1, supervised=True))

@@ -75,7 +75,7 @@ def test_removed_students_lab_name_and_data_do_not_pass_to_the_next(run, named):
     progress.record("service-refuses", 9, 0, "k8s-3")
     failed_check.record("k8s-3", str, "")
     score_history.store(exam.Exam(1, 5, (SCENARIO,)), "k8s-3", "en")
-    question = "Student 4 and 1 lab (including the exam scores of k8s-3)"
+    question = "1 lab (including the exam scores of k8s-3 and the solved tasks of k8s-3)"
     assert question in " ".join(run("remove", "student 4", code=2).err.split())
     run("remove", "student 4", "--yes")
     run("remove", "k8s", "k8s-1", "--yes")
