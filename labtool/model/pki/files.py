@@ -32,7 +32,7 @@ def node_files(store: Store, lab: dict[str, Any], node: dict[str, Any]) -> list[
     # Accounts and sshd on SSH hosts belong to their owner.
     if lab["spec"]["provider"] == "ssh":
         return _cluster_files(store, lab, node)
-    access = user_access.ssh_files(store, lab)
+    access = user_access.ssh_files(store, lab, node)
     # kubeadm generates the cluster's keys.
     if lab["spec"].get("blank") or lab["spec"].get("stock"):
         return access

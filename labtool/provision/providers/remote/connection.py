@@ -257,9 +257,10 @@ class SshConnection:
         elif unknown := re.search(r"No (\S+) host key is known for (\S+)", error):
             message = f"the host key of {unknown[2]} is not known"
             cause = f"{unknown[1]} {self._fingerprint()}"
+            key_type = unknown[1].lower().removesuffix("-cert")
             next_step = (
                 "check the fingerprint on the host (ssh-keygen -lf "
-                "/etc/ssh/ssh_host_ed25519_key.pub), then retry with --accept-new"
+                f"/etc/ssh/ssh_host_{key_type}_key.pub), then retry with --accept-new"
             )
         elif "Permission denied" in error:
             message = "public key authentication failed"
@@ -272,7 +273,8 @@ class SshConnection:
 
     def _fingerprint(self) -> str:
         """Return the key fingerprint of the host, or of the first unknown jump host."""
-        fingerprints = re.findall(r"Server host key: \S+ (\S+)", self._try_connecting("-v"))
+        log = self._try_connecting("-v")
+        fingerprints = re.findall(r"Server host (?:key|certificate): \S+ ([^\s,]+)", log)
         # ssh prints one key per hop, and stops at the first that it does not know.
         return str(fingerprints[-1]) if fingerprints else ""
 

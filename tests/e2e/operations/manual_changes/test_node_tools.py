@@ -1,10 +1,12 @@
 """Everyday tools, SSH and apt on the nodes of an ordinary lab."""
 
 import os
+import re
 
 import pytest
 
 from tests.helpers.e2e.harness import RELEASE
+from tests.helpers.e2e.inventories import write_inventory
 from tests.helpers.e2e.kubeadm import ssh
 
 pytestmark = [pytest.mark.e2e, pytest.mark.kubeadm, pytest.mark.feature("kubernetes-io")]
@@ -45,6 +47,17 @@ def test_ssh_to_a_node_requires_the_labs_key(lab):
         "ssh -F none -o BatchMode=yes -o GlobalKnownHostsFile=/etc/ssh/labtool/known_hosts"
     )
     assert "denied (publickey)" in ssh(lab, "m1", f"{without_key} w1 true 2>&1", code=255)
+
+
+def test_advice_for_an_unknown_host_key_prints_the_fingerprint_of_only_that_node(lab, tmp_path):
+    write_inventory(lab, tmp_path, {"control_plane": ["m1"]})
+    status = "status", "--inventory=hosts.ini"
+    error = " ".join(lab.cli.run(*status, code=None, cwd=tmp_path).err.split())
+    fingerprint = re.search(r"SHA256:\S+", error)[0]
+    advice = re.search(r"\((ssh-keygen .*?)\)", error)[1]
+    assert fingerprint in lab.script("m1", advice).split()
+    assert fingerprint not in lab.script("w1", advice)
+    assert "m1" in lab.cli.run(*status, "--accept-new", code=None, cwd=tmp_path).out
 
 
 def test_cp_copies_files_between_the_host_and_nodes(lab, tmp_path):
