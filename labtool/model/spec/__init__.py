@@ -15,6 +15,7 @@ kind_kubeadm.py         the translation of kubeadm patches
 kind_containerd.py      the translation of containerd patches
 kind_gates.py           the translation of feature gates
 kubeadm_config.py     translates a real cluster's kubeadm configuration, like kind's patches
+kubeadm_defaults.py     the values that kubeadm writes by itself
 kubeadm_rules.py        the settings that a lab replaces or ignores
 k3d_config.py         prints the command that is equivalent to a k3d configuration
 removed.py            omits the flags and feature gates that Kubernetes has removed

@@ -44,6 +44,7 @@ class Translation:
         limit: bounds the values in patches and ConfigMaps, and the settings applied from them.
         sources: for each field of `values`, the field of the file that it came from.
         warnings: each warning with its position, by message.
+        notes: the differences from the file that are to be expected.
         versions: the field that first named each Kubernetes version or custom image.
         remedies: the arguments of `create` that resolve an error, by error.
         inputs: the values that the file has, by field.
@@ -57,6 +58,7 @@ class Translation:
     sources: dict[Field, Field] = field(default_factory=dict)
     errors: list[str] = field(default_factory=list)
     warnings: dict[str, str] = field(default_factory=dict)
+    notes: dict[str, None] = field(default_factory=dict)
     versions: dict[str, Field] = field(default_factory=dict)
     remedies: dict[str, tuple[str, ...]] = field(default_factory=dict)
     inputs: dict[Field, Any] = field(default_factory=dict)
@@ -121,6 +123,11 @@ class Translation:
     def warn(self, source: Field, message: str) -> None:
         """Record a setting that has a different effect than in kind."""
         self.warnings.setdefault(message, self._format(source, message))
+
+    def note(self, source: Field, message: str) -> None:
+        """Record a setting whose replacement is expected, and so needs no warning."""
+        self.used.append(source)
+        self.notes[message] = None
 
     def report_unused(self) -> None:
         """Add a warning for each document and reason, which names the unused values."""

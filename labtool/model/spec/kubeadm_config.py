@@ -18,13 +18,22 @@ from typing import Any, NamedTuple
 
 from pydantic import ValidationError
 
-from labtool.model.spec import kind_config, kind_kubeadm, networks, removed, versions, yaml_file
+from labtool.model.spec import (
+    kind_config,
+    kind_kubeadm,
+    kubeadm_defaults,
+    networks,
+    removed,
+    versions,
+    yaml_file,
+)
 from labtool.model.spec import kubeadm_rules as rules
 from labtool.model.spec.component_config import KUBELET_FLAGS
 from labtool.model.spec.kind_kubeadm import JOIN, KINDS, as_list, as_mapping
 from labtool.model.spec.kind_patches import Patch, from_document
 from labtool.model.spec.kind_translation import NO_EQUIVALENT, OVERRIDDEN, Field, Translation
 from labtool.model.spec.lab_spec import LabSpec, Network
+from labtool.model.spec.settings import stringify
 from labtool.model.spec.topology_name import ETCD_MAX, Counts, parse_topology
 from labtool.model.spec.validation_errors import Positions, record_positions
 
@@ -68,6 +77,7 @@ class Cluster:
         self.nodes = [f"{role}{n + 1}" for role, size in sizes.items() for n in range(size)]
         self.external: dict[str, _External] = {}
         self.hosts: set[str] = set()  # the names and addresses of the real cluster
+        self.networking: Any = None  # that section of the ClusterConfiguration
 
     def translate(
         self, documents: list[yaml_file.Document], confirm: Callable[[list[str]], bool]
@@ -132,7 +142,7 @@ class Cluster:
                     if any(kind in f"{key} {text}" for kind in KINDS):
                         documents = self.result.parse(field, str(text), "ConfigMap")
                         yield from self._read(documents, field)
-                    else:
+                    elif key != kubeadm_defaults.KUBE_PROXY_KUBECONFIG:
                         self.result.skip(field, f"the ConfigMap key {key}", NO_EQUIVALENT)
             case _:
                 yield from_document(source, values if isinstance(values, dict) else {})
@@ -142,6 +152,9 @@ class Cluster:
         if sum(len(str(p)) for p in patches if p.kind in KINDS) > _SETTINGS_MAX_KIB * 1024:
             self.result.reject((), f"the kubeadm settings are larger than {_SETTINGS_MAX_KIB} KiB")
             return
+        for patch in patches:
+            if patch.kind == "ClusterConfiguration":
+                self.networking = patch.fields.get("networking", self.networking)
         roles = [_joining_role(patch) for patch in patches]
         for index, patch in enumerate(patches):
             document = f"a document of kind {patch.kind or '(none)'}"
@@ -330,7 +343,18 @@ class _Applier(kind_kubeadm.Applier):
 
     cluster: Cluster
 
+    def _is_default(self, name: str, value: Any) -> bool:
+        """Return whether kubeadm has written a value by itself, and record it as used if so."""
+        defaults = kubeadm_defaults.values(
+            self.patch.kind, self.patch.fields, self.cluster.networking
+        )
+        if is_default := _text(stringify(value)) in defaults.get(name, ()):
+            self.result.used.append(self.source)
+        return is_default
+
     def _field(self, name: str, value: Any) -> None:
+        if self._is_default(name, value):
+            return
         if name == "etcd.external" and value:
             self._require_etcd_nodes(len(as_list(as_mapping(value).get("endpoints", []))))
         if self.patch.kind in kind_kubeadm.COMPONENT_CONFIGS:
@@ -347,7 +371,9 @@ class _Applier(kind_kubeadm.Applier):
     def _translate(self, name: str, value: Any) -> None:
         if name == "kubernetesVersion":
             version = re.search(r"(?<!\d)\d+\.\d+(\.\d+)?", str(value))
-            if version and "kubernetes" not in self.cluster.given:
+            if "kubernetes" in self.cluster.given:
+                self.result.note(self.source, f"--kubernetes replaces the file's {name}.")
+            elif version:
                 super()._field(name, f"v{version[0]}")
             else:
                 self.result.skip(self.source, name, rules.REPLACED)
@@ -367,7 +393,10 @@ class _Applier(kind_kubeadm.Applier):
 
     def _skip(self, name: str, value: Any, target: Field = ()) -> bool:
         """Return whether a rule keeps a setting from being applied, and record it if so."""
-        if reason := rules.reason(name, _text(value)):
+        reason = rules.reason(name, _text(value))
+        if name == "controlPlaneEndpoint":  # every highly available cluster has one
+            self.result.note(self.source, f"The lab has its own {name}.")
+        elif reason:
             self.result.skip(self.source, name, reason)
         if reason == rules.UNCONFIRMED and target:
             self._hold_for_confirmation(name, target, value)
@@ -428,7 +457,8 @@ class _Applier(kind_kubeadm.Applier):
 
     def _setting(self, config: str, name: str, value: Any) -> None:
         # kubeadm prints unset fields as empty strings, and one duration as a number.
-        if (value == "" and "." in name) or self._skip(name, value, (config, name)):
+        is_unset = (value == "" and "." in name) or self._is_default(name, value)
+        if is_unset or self._skip(name, value, (config, name)):
             return
         if name in kind_kubeadm.CONFIG_FIELDS[config]:
             is_number = name == "logging.flushFrequency" and str(value).isdecimal()

@@ -181,6 +181,8 @@ def _from_translation(
     if console:
         for warning in translation.warnings.values():
             console.warn(f"{source}:{warning.replace(LAB_NAME, spec.lab_name)}")
+        for note in translation.notes:
+            console.info(note)
     return spec
 
 

@@ -21,6 +21,8 @@ from labtool.provision.providers import Provider, docker_forwarder, host_ports
 _HOST_PORTS = range(5001, 5100)
 # This is on the node's kubelet volume, so the images survive recreating the container.
 _DIRECTORY = "/var/lib/kubelet/registry"
+# `labtool verify` pushes this image.
+_TEST_REPOSITORY = "labtool-verify"
 
 
 def publish(topology: Topology) -> Topology:
@@ -78,7 +80,7 @@ def configure_nodes(topology: Topology, step: Step) -> None:
 
 
 def repositories(topology: Topology, provider: Provider) -> list[str]:
-    """Return the names of the pushed images. They are read from disk, as the pod may be down.
+    """Return the names of the user's images. They are read from disk, as the pod may be down.
 
     Raises:
         LabtoolError: the node's files could not be read.
@@ -88,7 +90,8 @@ def repositories(topology: Topology, provider: Provider) -> list[str]:
     listing = provider.execute(topology, topology.masters[0], ["sh", "-c", script]).require(
         "failed to list the images in the registry", f"labtool status {topology.name}"
     )
-    return sorted(line.removesuffix("/_manifests") for line in listing.splitlines())
+    names = {line.removesuffix("/_manifests") for line in listing.splitlines()}
+    return sorted(names - {_TEST_REPOSITORY})
 
 
 def remove(topology: Topology, provider: Provider, step: Step) -> None:

@@ -117,7 +117,7 @@ def test_registry_with_images_is_removed_only_after_confirmation(
         0
     ].addons
     lab.save(topology)
-    provider.output = ""
+    provider.output = "labtool-verify/_manifests\n"
     assert not addon_change.change(topology, provider, QUIET, remove=["registry"])[0].addons
 
 

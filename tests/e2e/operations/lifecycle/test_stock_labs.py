@@ -91,6 +91,15 @@ def test_cluster_equals_one_that_kubeadm_built_by_hand(labs):
     assert len(added) == 4, added
 
 
+def test_rehearsal_of_its_configuration_has_no_warning(lab, tmp_path):
+    names = ("kubeadm-config", "kubelet-config", "kube-proxy")
+    dump = lab.kubectl("-n", "kube-system", "get", "configmap", *names, "-o", "yaml").out
+    (file := tmp_path / "cluster.yaml").write_text(dump)
+    result = lab.cli.run("create", "-f", str(file), "--name", "rehearsal", "--dry-run", "--json")
+    assert result.err == ""
+    assert not [line for line in result.data["settings"] if "_config." in line]
+
+
 def test_nodes_have_what_courses_assume(lab):
     for node in NODES:
         assert ssh(lab, node, "bash -ic 'k get nodes -o name' 2>/dev/null").split() == [

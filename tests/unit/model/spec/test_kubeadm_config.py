@@ -2,6 +2,7 @@
 
 import json
 import shlex
+from pathlib import Path
 
 import click
 import pytest
@@ -15,6 +16,7 @@ from labtool.console import Console
 from labtool.errors import SpecError, UsageError
 from labtool.model.spec import lab_yaml, removed
 from labtool.model.spec.kind_kubeadm import KINDS
+from labtool.model.spec.versions import DEFAULT
 from labtool.model.state import lab
 from labtool.operations.upgrade import plan as upgrade_plan
 from tests.helpers.plans import plan
@@ -106,7 +108,7 @@ def test_kubeadm_settings_are_applied(load, encoding, flags, dumped):
         ({"kind": "JoinConfiguration", "controlPlane": {"certificateKey": SECRET}}, "controlPlane"),
         ({"kind": "JoinConfiguration", "discovery": {"tlsBootstrapToken": SECRET}}, "no such node"),
         ({"kind": "Secret", "stringData": {"token": SECRET}}, "kind Secret"),
-        (cluster(controlPlaneEndpoint="real.test:443"), "own: controlPlaneEndpoint"),
+        (cluster(controlPlaneEndpoint="real.test:443"), "its own controlPlaneEndpoint"),
         (cluster(apiServer={"certSANs": ["real.test"]}), "own: apiServer.certSANs"),
         (cluster(imageRepository="real.test"), "imageRepository"),
         (cluster(networking={"podSubnet": "10.1.0.0/24"}), "too small"),
@@ -131,6 +133,48 @@ def test_settings_of_the_real_cluster_are_listed_and_not_applied(load, document,
     assert spec.model_dump() == lab_yaml.build({"proxy_mode": "iptables"}).model_dump()
     assert listed in warnings
     assert SECRET not in warnings
+
+
+@pytest.fixture
+def rehearse(tmp_path, capsys):
+    """Return a function that gives the settings and warnings for an edited real dump."""
+
+    def run(old="", new=""):
+        dump = Path(__file__).with_name("untouched_kubeadm_cluster.yaml").read_text()
+        assert old in dump
+        (file := tmp_path / "cluster.yaml").write_text(dump.replace(old, new, 1))
+        succeed("create", "-f", str(file), "--kubernetes", DEFAULT, "--dry-run", "--json")
+        out, err = capsys.readouterr()
+        return [line.partition(": ")[0] for line in json.loads(out)["settings"]], err
+
+    return run
+
+
+KUBEADM_DIFFERS_IN = ["proxy_mode", "network.services", "pki.algorithm"]
+
+
+@pytest.mark.parametrize("endpoint", ["", "controlPlaneEndpoint: 192.0.2.6:6443\n      "])
+def test_untouched_cluster_has_no_warning_and_only_kubeadms_real_differences(rehearse, endpoint):
+    settings, err = rehearse("dns: {}", f"{endpoint}dns: {{}}")
+    assert settings == KUBEADM_DIFFERS_IN
+    assert "warning" not in err
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "name"),
+    [
+        ("syncFrequency: 0s", "syncFrequency: 5s", "kubelet_config.syncFrequency"),
+        ("mode: Webhook", "mode: AlwaysAllow", "kubelet_config.authorization.mode"),
+        ("masqueradeBit: null", "masqueradeBit: 0", "kube_proxy_config.iptables.masqueradeBit"),
+        ("- 10.96.0.10", "- 169.254.25.10", "clusterDNS"),
+        ("cgroupDriver: systemd", "cgroupDriver: cgroupfs", "cgroupDriver"),
+        ("Period: 8760h0m0s", "Period: 24h0m0s", "certificateValidityPeriod"),
+    ],
+)
+def test_each_change_to_an_untouched_cluster_is_applied_or_reported(rehearse, old, new, name):
+    settings, err = rehearse(old, new)
+    assert name in settings or name in err
+    assert len(settings) + err.count("warning") == len(KUBEADM_DIFFERS_IN) + 1
 
 
 def test_flags_that_only_resemble_files_or_addresses_are_applied(load):
