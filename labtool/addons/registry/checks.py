@@ -15,7 +15,7 @@ import yaml
 
 from labtool.diagnosis.root_cause.model import Kind
 from labtool.diagnosis.root_cause.upstream_errors import error_kind, response_kind
-from labtool.model.plan.addons import REGISTRY_PORT
+from labtool.model.plan.addons import REGISTRY_PORT, REGISTRY_TEST_IMAGE
 from labtool.model.plan.host import in_controller
 from labtool.model.plan.topology import Topology
 from labtool.model.spec.networks import host_port
@@ -26,7 +26,6 @@ from labtool.verify.model import CheckFailed, cluster, expect
 from labtool.verify.node.node_view import Lab, NodeView
 
 _CONFIG_MAP = "/api/v1/namespaces/kube-public/configmaps/local-registry-hosting"
-_REPOSITORY = "labtool-verify"
 _OCI = "application/vnd.oci.image"
 _SECONDS = 5
 
@@ -68,7 +67,7 @@ def _digest(content: bytes) -> str:
 
 def _push(topology: Topology, tag: str) -> str:
     """Push an image without files, and return its digest, which differs for each tag."""
-    server, base = _node_server(topology), f"/v2/{_REPOSITORY}"
+    server, base = _node_server(topology), f"/v2/{REGISTRY_TEST_IMAGE}"
 
     def upload(kind: str, content: bytes) -> dict[str, Any]:
         url = urllib.parse.urlsplit(_request(topology, server, f"POST {base}/blobs/uploads/"))
@@ -120,10 +119,12 @@ def test_host(api: CheckApi, lab: Lab) -> None:
 def test_pull(node: NodeView) -> None:
     topology = node.topology
     digest = _push(topology, node.name)
-    image = f"{topology.registry}/{_REPOSITORY}:{node.name}"
+    image = f"{topology.registry}/{REGISTRY_TEST_IMAGE}:{node.name}"
     timeout = f"--pull-timeout={_SECONDS * topology.patience}s"
     result = node.host.run("crictl pull %s %s && crictl rmi %s", timeout, image, image)
-    _request(topology, _node_server(topology), f"DELETE /v2/{_REPOSITORY}/manifests/{digest}")
+    _request(
+        topology, _node_server(topology), f"DELETE /v2/{REGISTRY_TEST_IMAGE}/manifests/{digest}"
+    )
     expect(
         result.succeeded,
         f"{node.name} cannot pull from the registry {topology.registry}",

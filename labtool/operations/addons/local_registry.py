@@ -10,7 +10,7 @@ from dataclasses import replace
 
 from labtool.console import Console, Step
 from labtool.errors import ProviderError
-from labtool.model.plan.addons import REGISTRY, REGISTRY_PORT
+from labtool.model.plan.addons import REGISTRY, REGISTRY_PORT, REGISTRY_TEST_IMAGE
 from labtool.model.plan.topology import Topology
 from labtool.model.state import lab
 from labtool.provision.ansible.playbook import Playbook
@@ -21,8 +21,6 @@ from labtool.provision.providers import Provider, docker_forwarder, host_ports
 _HOST_PORTS = range(5001, 5100)
 # This is on the node's kubelet volume, so the images survive recreating the container.
 _DIRECTORY = "/var/lib/kubelet/registry"
-# `labtool verify` pushes this image.
-_TEST_REPOSITORY = "labtool-verify"
 
 
 def publish(topology: Topology) -> Topology:
@@ -91,7 +89,7 @@ def repositories(topology: Topology, provider: Provider) -> list[str]:
         "failed to list the images in the registry", f"labtool status {topology.name}"
     )
     names = {line.removesuffix("/_manifests") for line in listing.splitlines()}
-    return sorted(names - {_TEST_REPOSITORY})
+    return sorted(names - {REGISTRY_TEST_IMAGE})
 
 
 def remove(topology: Topology, provider: Provider, step: Step) -> None:

@@ -103,7 +103,7 @@ def test_advice_recovers_from_a_rack_failure(ha_lab, tmp_path):
             assert "lost its quorum" in ha_lab.run(command, code=None).out.splitlines()[0]
         follow_status(ha_lab, tmp_path, "etcd recover")
         ha_lab.cli.run("scenario", "check", name)
-        ha_lab.cli.run("scenario", "reset", name)
+        ha_lab.cli.run("scenario", "reset", name, "--yes")
 
 
 def test_recover_skips_damaged_data_if_no_member_responds(ha_lab):

@@ -10,6 +10,7 @@ import fcntl
 import json
 import os
 import re
+import shutil
 import signal
 import subprocess
 import sys
@@ -25,6 +26,7 @@ from lightkube import Client, KubeConfig
 
 from labtool.model.plan.topology import Topology
 from labtool.model.spec import versions
+from labtool.model.spec.settings import CHANGEABLE
 from tests.helpers import pace
 from tests.helpers.checkout import ROOT
 
@@ -439,7 +441,9 @@ class Lab:
         scenario = self.state / "scenario.json"  # it would block later scenarios
         if scenario.exists():
             self.cli.run("scenario", "reset", self.name, "--yes", code=None)
-        repair = self.create(code=None)
+        # `create` would keep the settings that the test has changed.
+        unset = (f"--unset={name}" for name in CHANGEABLE if name not in {"addons", "patience"})
+        repair = self.cli.run("create", *self.create_args, "--name", self.name, *unset, code=None)
         if repair.code != 0 or scenario.exists():
             self.run("delete", "--yes")
             self.create()
@@ -447,8 +451,10 @@ class Lab:
         assert repair.code == 0, f"create did not repair the lab, so it was recreated:\n{repair}"
 
     def delete(self) -> CommandResult:
-        """Delete the lab."""
-        return self.run("delete", "--yes")
+        """Delete the lab and its saves. Earlier releases lack --delete-saves."""
+        result = self.run("delete", "--yes")
+        shutil.rmtree(self.cli.home / "state" / "saves" / self.name, ignore_errors=True)
+        return result
 
 
 @contextmanager

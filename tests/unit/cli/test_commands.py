@@ -368,7 +368,7 @@ def test_status_exits_1_while_a_node_or_etcd_member_is_down(
     assert status_of("healthy") == 0
     assert "load balancer" in capsys.readouterr().out
     assert status_of("two-etcd-members-stopped") == 1
-    assert status_of("corefile-unknown-plugin") == 0
+    assert status_of("corefile-unknown-plugin") == 1
     assert status_of("corefile-unknown-plugin", "--strict") == 1
     assert status_of("bind-all-for-prometheus", "--strict") == 0  # it has only notes
     assert status_of("healthy", "--strict", "--watch") == 2

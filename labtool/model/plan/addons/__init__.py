@@ -11,3 +11,5 @@ __all__ = ["ADD_ONS", "AddOn"]
 ADD_ONS = {name: AddOn.built_in(name, data) for name, data in addon_names.declarations().items()}
 REGISTRY = ADD_ONS["registry"]
 (REGISTRY_PORT,) = REGISTRY.host_ports
+# The image that `labtool verify` pushes to the registry.
+REGISTRY_TEST_IMAGE = "labtool-verify"

@@ -46,7 +46,7 @@ def guest(name, directory):
     cached = paths.private_dir(paths.cache_dir() / "test-vm") / digest[:12]
     try:
         machine.up(cached)
-        yield ("-f", str(cached / "lab.yaml"))
+        yield ("-f", str(cached / "lab.yaml"), "--allow-external")
     finally:
         machine.stop(cached)
 

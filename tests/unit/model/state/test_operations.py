@@ -135,6 +135,7 @@ BLOCKED_BY = {
     "etcd snapshot": NOTHING,
     "etcd defrag": NOTHING,
     "etcd alarm": NOTHING,
+    "etcd old-data --delete": NOTHING,
     "stop": NOTHING,
     "delete --yes": NOTHING,
     "load 3-master whole --yes": NOTHING,
