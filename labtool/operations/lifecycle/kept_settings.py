@@ -71,6 +71,8 @@ def complete(request: LabSpec, existing: Topology | None, state: Path | None) ->
         _drop(stored, name)
     renamed = keep_node_names(request, existing)
     named = {field: _named(getattr(renamed, field)) for field in request.model_fields_set}
+    if request.lock:  # an export has empty values in place of the host's paths and secrets
+        named = _without_empty_values(named)
     _require_same_proxy(existing.name, stored.get("proxy", {}), named.get("proxy", {}))
     if named.get("images"):
         named["images"] = list(dict.fromkeys((*stored.get("images", ()), *named["images"])))
@@ -146,6 +148,11 @@ def _named(value: Any) -> Any:
     if isinstance(value, dict):
         return {key: _named(item) for key, item in value.items()}
     return value
+
+
+def _without_empty_values(named: dict[str, Any]) -> dict[str, Any]:
+    pruned = {k: _without_empty_values(v) if isinstance(v, dict) else v for k, v in named.items()}
+    return {key: value for key, value in pruned.items() if value not in ("", (), {}, None)}
 
 
 class _Unnamed(dict[str, Any]):

@@ -26,6 +26,8 @@ from labtool.provision.artifacts.cache import store
 from labtool.provision.artifacts.cni import cni_crds
 
 _UNRECORDED = "existing lab: it has no record of its digests, so this computer's cache is compared"
+# Each computer has its own.
+_HOST_SETTINGS = ("proxy.", "patience")
 
 
 @dataclass(frozen=True, slots=True)
@@ -119,7 +121,8 @@ def _candidate(
     kept: tuple[str, ...] = ()
     if existing and local:
         unlisted = (f"add-on {a.name}" for a in existing.addons if a.name not in spec.addons)
-        kept = (*kept_settings.for_lab(spec).kept, *unlisted)
+        settings = kept_settings.for_lab(spec).kept
+        kept = (*(name for name in settings if not name.startswith(_HOST_SETTINGS)), *unlisted)
     return _Candidate(spec.model_dump(mode="json"), chosen, existing, fallback_reason, kept)
 
 

@@ -43,7 +43,7 @@ def offline_with_bundle(old_lab: Lab, cli: CommandLine, directory: Path) -> Comm
     """
     bundle, save = str(directory / "bundle"), f"{old_lab.name}/first"
     old_lab.cli.run("bundle", "create", bundle, "--save", save, timeout=1800)
-    cli.run("delete", old_lab.name, "--yes")
+    cli.run("delete", old_lab.name, "--yes", "--delete-saves")
     closed = f"http://127.0.0.1:{free_port()}"
     proxies = (f"http_proxy={closed}", f"https_proxy={closed}", "no_proxy=", "GOPROXY=off")
     offline = CommandLine(cli.home, directory / "cache", ("env", *proxies, *cli.command))

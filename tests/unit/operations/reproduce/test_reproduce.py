@@ -21,7 +21,7 @@ from labtool.model.spec import lab_yaml, versions
 from labtool.model.state import lab
 from labtool.operations import lifecycle, lookup
 from labtool.operations.addons import addon_change
-from labtool.operations.lifecycle import creation, sequences
+from labtool.operations.lifecycle import creation, kept_settings, sequences
 from labtool.operations.nodes import change as node_change
 from labtool.operations.reproduce import contents, differences, export, node_binaries, record
 from labtool.operations.upgrade import run as upgrade_run
@@ -332,6 +332,17 @@ def test_debian_packages_are_reported_without_a_question(file, create):
     file["lock"]["packages"] = {"curl": "7.0", "jq": "1.6", "vim": "9"}
     _, messages = create(file)
     assert "2 Debian packages (file -> here):\n  curl: 7.0 -> 7.1\n  vim: 9 -> (none)" in messages
+
+
+def test_a_labs_own_export_does_not_reset_what_it_omits(create, tmp_path):
+    fields = {"mounts": [f"{tmp_path}:/mnt/data"], "proxy": {"https": "http://proxy.test"}}
+    topology = store(plan("1-node", **fields))
+    values = yaml.safe_load(export.lab_yaml(topology, Console()))
+    spec, messages = create(values, ACCEPT)
+    assert "mounts: not in the file, but the existing lab keeps it" in messages
+    assert "proxy" not in messages
+    completed = kept_settings.for_lab(spec).spec.model_dump(mode="json")
+    assert [completed[name] for name in fields] == [topology.spec[name] for name in fields]
 
 
 def test_an_existing_lab_is_compared_as_it_was_created(file, create):
