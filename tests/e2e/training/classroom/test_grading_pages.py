@@ -26,6 +26,7 @@ pytestmark = [pytest.mark.e2e, pytest.mark.observe, pytest.mark.feature("grading
 def _private_state(tmp_path, monkeypatch):
     monkeypatch.setenv("LABTOOL_HOME", str(tmp_path / "home"))
     monkeypatch.setattr("labtool.model.spec.downloads._overrides", {})
+    monkeypatch.setattr("labtool.provision.in_container.background.start", lambda _: None)
 
 
 @pytest.fixture
@@ -107,7 +108,7 @@ def test_student_starts_a_task_over_after_a_reboot(world, open_page):
     world.restart()
     page = open_page(record.read("k8s").student(LAB).token)
     confirm(page, "Next task")
-    expect(page.locator(".task .notice", has_text="a restart of the lab")).to_have_count(1)
+    expect(page.locator(".task .notice.warn", has_text="a restart of the lab")).to_have_count(1)
     screenshot(page, "grading-restarted")
     page.locator(".exam-tasks button").last.click()
     expect(page.get_by_role("button", name="Accept zero")).to_have_count(0)
@@ -124,3 +125,16 @@ def test_learner_accepts_zero_to_end_a_practice_exam(world, open_page):
     confirm(page, "Accept zero")
     expect(page.locator(".exam-tasks")).to_have_count(0)
     assert exam.current(LAB) is None
+
+
+def test_learner_sees_the_score_of_a_practice_exam_whose_time_ran_out(world, open_page):
+    world.run(f"{END} --accept-zero")
+    world.outages.clear()
+    world.run(f"exam start {LAB} --only={world.directory}/first")
+    world.solve()
+    world.run(f"exam timer {LAB}")
+    page = open_page(record.read("k8s").student(LAB).token)
+    expect(page.locator(".task")).to_contain_text("Time is up. Your work was graded")
+    screenshot(page, "grading-time-up")
+    click(page, "Show score")
+    expect(page.frame_locator(".report").locator("h1")).to_have_text("100 %")
