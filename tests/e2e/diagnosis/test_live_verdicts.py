@@ -99,13 +99,13 @@ def test_certificates_that_expire_in_five_days_are_reported_until_they_are_renew
 
 def test_node_that_cannot_be_read_has_no_verdict(stock):
     lab, operator = stock
-    lab.script("lb1", "mv /etc/sudoers.d/ops /root/ops")
+    lab.script("m3", "mv /etc/sudoers.d/ops /root/ops")
     try:
         for result in (operator.run("status", "--json"), audit(operator)):
             assert (result.code, result.data["health"]) == (4, "not observed")
-            assert "lb1" in result.data["not_observed"][0]
+            assert "m3" in result.data["not_observed"][0]
     finally:
-        lab.script("lb1", "mv /root/ops /etc/sudoers.d/ops")
+        lab.script("m3", "mv /root/ops /etc/sudoers.d/ops")
 
 
 def test_note_names_every_node_that_has_a_firewall_rule(stock):

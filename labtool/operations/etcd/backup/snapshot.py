@@ -118,7 +118,7 @@ def _compare_members(cluster: ClusterStatus, console: Console) -> tuple[ClusterS
     cluster = replace(cluster, diverged=(*cluster.diverged, *corrupt))
     reported = [h for name, h in hashes.items() if isinstance(h, Hash) and name not in corrupt]
     if len(reported) <= 1:
-        return cluster, "the members were not compared, because only one could be read"
+        return cluster, "the members were not compared, because fewer than two could be read"
     if len({(h.compacted, h.value) for h in reported}) > len({h.compacted for h in reported}):
         return cluster, "the members have different data, and no majority shows which is right"
     return cluster, ""
