@@ -97,7 +97,7 @@ class Report:
         gaps += [f"{m.name} cannot be observed from here" for m in self.evidence.cluster.unobserved]
         findings = (finding for result in self.results for finding in result.findings)
         gaps += [f.what for f in findings if f.level is Level.SKIPPED and f.impact]
-        if all(result.level is Level.SKIPPED for result in self.results):
+        if not gaps and all(result.level is Level.SKIPPED for result in self.results):
             gaps.append("every check was skipped")
         return list(dict.fromkeys(gaps))
 

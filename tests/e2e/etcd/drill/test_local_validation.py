@@ -130,12 +130,15 @@ def test_drill_restores_authentication_and_alarms_without_contacting_the_source(
     assert_no_marker(result, user.home)
 
 
-def test_real_backups_are_compared_with_their_cluster(snapshot, scratch, tmp_path):
+def test_real_backups_are_compared_with_their_cluster(snapshot, scratch, user, tmp_path):
     etcd = etcd_releases.binary("3.7")
     with local.cluster(etcd, tmp_path / "real", 1) as cluster:
         empty = save(cluster, tmp_path / "empty.db")
         plant(cluster)
         recent, status = save(cluster, tmp_path / "recent.db"), inspect_cluster(cluster.target)
+        check = ("etcd", "check", *connection(cluster), "--only=backup-origin")
+        user.run(*check, f"--from={recent}")
+        assert "another cluster" in user.run(*check, f"--from={snapshot}", code=1).out
     stripped = tmp_path / "stripped.db"
     stripped.write_bytes(recent.read_bytes()[:-32])
 
@@ -145,7 +148,6 @@ def test_real_backups_are_compared_with_their_cluster(snapshot, scratch, tmp_pat
 
     assert problems(recent) == ""
     assert "far behind" in problems(empty)
-    assert "another cluster" in problems(snapshot)
     assert "no checksum" in problems(stripped)
     restore = (str(etcd.with_name("etcdutl")), "snapshot", "restore", str(stripped))
     assert "--skip-hash-check" in execute(*restore, cwd=tmp_path, code=1).err

@@ -65,7 +65,7 @@ def test_etcd_check_lists_the_bugs_of_the_running_version_and_passes(cli, cluste
 def test_etcd_check_reads_unsafe_flags_through_the_client_port(cli, cluster):
     assert not warnings(cli, cluster, "S19")
     restart(cluster, [*cluster.members[0].flags, "--unsafe-no-fsync", "--force-new-cluster=true"])
-    values = [finding["value"] for finding in warnings(cli, cluster, "S19")]
+    values = [finding["value"] for finding in warnings(cli, cluster, "S19", code=1)]
     assert values == ["--unsafe-no-fsync", "--force-new-cluster"]
 
 
@@ -88,4 +88,4 @@ def test_unsafe_flags_in_an_etcd_config_file_replace_the_command_line(cli, clust
     (tmp_path / "etcd.yaml").write_text(json.dumps(config))
     restart(cluster, [f"--config-file={tmp_path}/etcd.yaml", "--force-new-cluster"])
     assert node_warnings(cluster, tmp_path / "proc") == ["--unsafe-no-fsync"]
-    assert not warnings(cli, cluster, "S19", code=1)
+    assert not warnings(cli, cluster, "S19", code=4)

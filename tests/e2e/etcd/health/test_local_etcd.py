@@ -229,8 +229,9 @@ def test_etcd_quorum_loss_is_reported_and_blocks_maintenance(
         assert {"S1", "S3", "S4", "S9"} <= {*failed_checks(checked)}
         assert "quorum is LOST" in run_etcd(cli, shared_cluster, "defrag", code=1).err
         assert "quorum is LOST" in run_etcd(cli, shared_cluster, "alarm", code=1).err
-        saved = run_etcd(cli, shared_cluster, "snapshot", str(tmp_path / "s.db"), "--json")
+        saved = run_etcd(cli, shared_cluster, "snapshot", str(tmp_path / "s.db"), "--json", code=4)
         assert "no quorum: n3" in saved.err
+        assert "not compared" in saved.data["unproven"]
         assert saved.data["member"] == "n3"
     assert run_etcd(cli, shared_cluster, "status", "--json").data["healthy"]
     with killed(shared_cluster, 0):
@@ -678,6 +679,11 @@ class FakeLab:
 
     name = "local"
 
+    def stop_etcd(self) -> None:
+        """Do nothing, because the test has stopped the members."""
+
+    stop_control_plane = stop_etcd
+
     def fetch_data(self, node: local.LocalMember, into: Path) -> bool:
         """Copy a member's data."""
         if not (node.data / "member").exists():
@@ -700,8 +706,7 @@ def test_etcd_recover_replays_the_most_up_to_date_stopped_member(
         for member in cluster.members:
             member.stop()
         file = tmp_path / "s.db"
-        newest = recover._snapshot_newest_data(FakeLab(cluster), file, Console(quiet=True))  # type: ignore[arg-type]
-        assert newest in {"n1", "n2"}
+        recover._stop_and_snapshot_newest(FakeLab(cluster), file, Console(quiet=True))  # type: ignore[arg-type]
         with snapshot_check.serve_snapshot(etcd_binaries, file) as restored:
             assert restored.get("late") == b"2"
             assert isinstance(restored.hash_kv(), Hash)

@@ -9,7 +9,6 @@ from xml.etree import ElementTree as ET
 import pytest
 from click.testing import CliRunner
 
-from labtool.cli.commands import _labs
 from labtool.cli.commands.etcd import command
 from labtool.clients.etcd.credentials import LoginState
 from labtool.clients.etcd.target import of_endpoints
@@ -94,7 +93,7 @@ def test_missing_etcd_tls_options_are_not_reported_as_quorum_loss(cluster, tmp_p
     assert "quorum is unknown" in out
     assert "recovery" not in out
     for args in ([address], [f"https://{address}"], [address, "--cacert", cluster.tls.ca]):
-        results = levels("--endpoints", *args, "--report", tmp_path, code=1)
+        results = levels("--endpoints", *args, "--report", tmp_path, code=4)
         assert not [check for check, seen in results.items() if "failed" in seen]
         assert results["S7"] == {"skipped"}
     assert "Not observed" in (tmp_path / "check.html").read_text()
@@ -121,8 +120,7 @@ def test_etcdctl_variables_select_the_cluster_only_if_no_lab_exists(cluster, mon
     assert etcd("status", env=env)[0] == etcd("alarm", env=env)[0] == 0
     monkeypatch.setattr(lookup, "labs", lambda: {"mine": None})
     assert etcd("status", *args[:2], env=env)[0] == 0
-    monkeypatch.setattr(_labs, "find", lambda _: pytest.fail("the lab was selected"))
-    with pytest.raises(pytest.fail.Exception, match="the lab was selected"):
+    with pytest.raises(UsageError, match="the target is ambiguous"):
         etcd("defrag", env=env)
 
 

@@ -65,7 +65,7 @@ def test_nearly_full_database_comes_first_with_the_type_that_fills_it(cli, tmp_p
             client.put(f"/registry/example.com/widgets/{MARKER}/{number % 10}", MARKER * 7000)
         for source in ("--snapshot", f"--from={save(cluster, tmp_path / 's.db')}"):
             options = (source, f"--report={tmp_path / 'report'}")
-            result = cli.run("etcd", "check", *connection(cluster), *options)
+            result = cli.run("etcd", "check", *connection(cluster), *options, code=1)
             text = " ".join(result.out.split())
             assert text.startswith("Urgent: 1 problem can cause an outage or lose data database-")
             assert text.count("of 32 MiB") == 1
@@ -73,6 +73,6 @@ def test_nearly_full_database_comes_first_with_the_type_that_fills_it(cli, tmp_p
             assert "in 10 objects" in text
             assert_no_marker(result, tmp_path / "report")
         window = ("etcd", "check", *connection(cluster), "--only=S8", "--window=8", "--json")
-        assert cli.run(*window).data["seconds_to_quota"] is None
+        assert cli.run(*window, code=1).data["seconds_to_quota"] is None
         with Ledger(cluster.target):
-            assert cli.run(*window).data["seconds_to_quota"] > 0
+            assert cli.run(*window, code=1).data["seconds_to_quota"] > 0

@@ -91,7 +91,7 @@ def test_v2_data_blocks_the_upgrade_until_it_is_removed_as_printed(cli, tmp_path
         assert snapshots[0] in findings(result)[0]["cure"]
         restart(cluster, etcd, add=snapshots, remove=v2)
         assert v2_data(cluster) == []
-        result = check(cli, cluster, "3.6", "alarms", code=1)
+        result = check(cli, cluster, "3.6", "alarms", code=4)
         assert result.data["alert"] == "The upgrade may be blocked: v2-data is incomplete"
         assert "etcdutl check v2store" in " ".join(result.data["upgrade_not_seen"])
         restart(cluster, etcd_releases.latest("3.6"), remove=snapshots)
@@ -176,7 +176,7 @@ def test_settings_file_hides_neither_a_running_flag_nor_a_missing_file(cli, tmp_
 
         restart(cluster, etcd, remove=removed)
         file.write_text("[Service]\nEnvironmentFile=/etc/etcd.env\nExecStart=etcd --max-wals=5\n")
-        result = check(cli, cluster, *options, code=1)
+        result = check(cli, cluster, *options, code=4)
         assert result.data["alert"] == "The upgrade may be blocked: removed-flags is incomplete"
         (tmp_path / "etcd.env").touch()
         check(cli, cluster, *options, code=0)
@@ -264,7 +264,7 @@ def test_drill_downloads_the_running_release_only_if_its_checksum_matches(tmp_pa
         user.env |= {"LABTOOL_SOURCE": "release", "LABTOOL_MIRRORS_ONLY": "1"}
         user.env["LABTOOL_MIRRORS"] = f"github.com=http://127.0.0.1:{server.server_port}"
         (release / "SHA256SUMS").write_text(f"{'0' * 64}  {name}.tar.gz\n")
-        result = check(user, cluster, version, "U2", "--drill", code=1)
+        result = check(user, cluster, version, "U2", "--drill", code=4)
         assert "checksum mismatch" in result.err
         assert not findings(result)
         (release / "SHA256SUMS").write_text(f"{digest}  {name}.tar.gz\n")
