@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import re
 from collections import Counter
 from pathlib import Path
 from typing import Any
@@ -110,8 +109,3 @@ def write(exam: Exam, lab: str, language: str, directory: Path) -> tuple[Path, P
     for file, text in zip(files, documents(exam, lab, language), strict=True):
         file.write_text(text, encoding="utf-8")
     return files
-
-
-def in_language(page: str, language: str) -> str:
-    """Return a stored HTML report with the texts of a language selected."""
-    return re.sub(r'<html lang="\w+">', f'<html lang="{language}">', page, count=1)

@@ -27,7 +27,6 @@ from labtool.training.scenarios import (
     progress,
     readiness,
     results,
-    score,
     score_history,
     solution_text,
 )
@@ -102,7 +101,7 @@ def catalog(session: UiSession, parameters: Parameters) -> Json:
             }
             for scenario in scenarios
         ],
-        "scores": _scores(files, selected, parameters.language),
+        "scores": _scores(files, selected),
     }
 
 
@@ -118,26 +117,25 @@ def challenges(session: UiSession, parameters: Parameters) -> Json:
     }
 
 
-def _scores(files: list[Path], selected: str, language: str) -> list[Json]:
+def _scores(files: list[Path], selected: str) -> list[Json]:
     """Return the latest score reports of one exam, newest first."""
     scores = []
     for file in reversed(files):
         with suppress(LabtoolError, OSError):  # `labtool exam scores` reports a damaged one
             if (row := score_history.describe(file))["exam"] != selected:
                 continue
-            scores.append(_report(file, row, language))
+            scores.append(_report(file, row))
     return scores[:_MAX_REPORTS]
 
 
-def _report(file: Path, row: Json, language: str) -> Json:
-    page = file.with_suffix(".html").read_text("utf-8", "replace")
+def _report(file: Path, row: Json) -> Json:
     return {key: row[key] for key in ("exam", "ended", "per_cent", "passed", "missing")} | {
         "output": file.read_text("utf-8", "replace"),
-        "report": score.in_language(page, language),
+        "report": file.with_suffix(".html").read_text("utf-8", "replace"),
     }
 
 
-def _class_score(session: UiSession, language: str) -> Json | None:
+def _class_score(session: UiSession) -> Json | None:
     """Return the student's latest report of a class exam, whichever exam the page has selected.
 
     While the score is withheld, the result only shows whether they have finished.
@@ -149,7 +147,7 @@ def _class_score(session: UiSession, language: str) -> Json | None:
             if not report.supervised:
                 continue
             if not withheld:
-                return _report(file, score_history.describe(file), language)
+                return _report(file, score_history.describe(file))
             tasks = {current_id(task.scenario) for task in report.all_tasks}
             return {"finished": tasks == withheld}
     return None
@@ -173,7 +171,7 @@ def state(session: UiSession, parameters: Parameters) -> Json:
         "exam": exam.overview(running_exam, language) if running_exam else None,
         "course": courses.running(session, language),
         "class_exam": bool(session.exam_tasks),
-        "class_score": _class_score(session, language) if shows_score else None,
+        "class_score": _class_score(session) if shows_score else None,
         "in_class": session.in_class,
         "busy": operations.lock_holder(lab) is not None,
     }

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import csv
+import secrets
 import shutil
 from pathlib import Path
 
@@ -46,7 +47,8 @@ def _in_task_namespace(command):
 
 def _run(page, *commands):
     line = "; ".join(map(_in_task_namespace, commands))
-    shows(page, f"clear; {line}; sleep 3; echo done-$?", "done-0")
+    marker = secrets.token_hex(4)  # the screen may still show an earlier command's output
+    shows(page, f"clear; {line}; sleep 3; echo {marker}-$?", f"{marker}-0")
 
 
 def open_an_absent_students_lab(week):
@@ -74,7 +76,7 @@ def assign_a_task_during_a_practice_exam(week):
     expect(other.get_by_role("button", name="End exam")).to_be_visible()
     week.assign(MEMORY_TASK)
     for page in week.pages.values():
-        expect(page.locator(".task h2")).to_contain_text("Set memory defaults")
+        expect(page.locator(".task h2", has_text="Set memory defaults")).to_be_visible()
         expect(page.get_by_role("button", name="Check", exact=True)).to_be_visible()
 
 
@@ -108,7 +110,7 @@ def start_a_ckad_exam(week):
     week.run("exam", "start", *draw, "--minutes=60", "--yes")
     for page in week.pages.values():
         expect(page.locator(".exam-tasks button")).to_have_count(2)
-        expect(page.locator(".task h2")).to_contain_text("Set memory defaults")
+        expect(page.locator(".task h2", has_text="Set memory defaults")).to_be_visible()
 
 
 def finish_early(week):

@@ -13,8 +13,10 @@ export function missingTasks(missing) {
   return domains && h("div.notice.warn", t("Too few tasks were available to match the real exam. Missing: {domains}.", { domains }));
 }
 
+/** A report has its texts in every language, and shows those that its `lang` selects. */
 export function score({ report, output }) {
-  return report && [reportFrame(report), h("div.row.wrap", saveButton("exam.html", report), saveButton("exam.json", output))];
+  const page = report?.replace(/<html lang="\w+">/, `<html lang="${language}">`);
+  return page && [reportFrame(page), h("div.row.wrap", saveButton("exam.html", page), saveButton("exam.json", output))];
 }
 
 const endTime = ({ ended }) => new Date(ended).toLocaleString(language, { dateStyle: "medium", timeStyle: "short" });

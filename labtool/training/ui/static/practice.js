@@ -111,8 +111,9 @@ export function practiceView(lab, signal) {
 
   function page(task, exam, classScore) {
     if (!task && !exam) {
-      const result = withheld ? withheldScore(classScore) : score(finished) || (classScore && releasedScore(classScore));
-      return [result, (scenarios ??= lists())];
+      const isPractice = finished.report && finished.output && !JSON.parse(finished.output).supervised;
+      const results = withheld ? withheldScore(classScore) : [classScore && releasedScore(classScore), isPractice && score(finished)];
+      return [results, (scenarios ??= lists())];
     }
     scenarios = null;
     return exam ? examPage(exam, task, clock, finished, job.run) : scenarioPage(task, job.run);

@@ -129,13 +129,6 @@ def test_skipped_check_is_kept_if_the_student_was_stuck_until_it_passes(world):
     assert (failed_check.skipped(LAB), failed_check.current(LAB)) == ([], None)
 
 
-def test_stored_report_is_shown_in_the_language_of_the_page(world):
-    world.start()
-    world.run(END)
-    shown = practice.state(session(world), Parameters(lang="ru"))["class_score"]
-    assert '<html lang="ru">' in shown["report"]
-
-
 def test_messages_for_one_lab_and_one_minute_have_no_plural(world):
     world.run(f"class exam start --only={world.directory} --minutes=1 --student={LAB}")
     assert "Lab k8s-1 for Student 1 " in world.output
