@@ -184,7 +184,7 @@ def _etcd(_: Browser) -> None:
         with local.cluster(executables.find().etcd, Path(name), 4, ["--unsafe-no-fsync"]) as etcd:
             endpoint = etcd.members[0].client_url
             report = _run(
-                f"labtool etcd check --endpoints {endpoint} {tls} --skip data-consistency"
+                f"labtool etcd check --endpoints {endpoint} {tls} --skip data-consistency", code=1
             )
     *findings, _table, _verdict = report.strip().split("\n\n")
     excerpt = "\n\n".join(findings)
