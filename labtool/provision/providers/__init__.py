@@ -11,7 +11,7 @@ docker_isolation.py   sets a container's capabilities, devices and entrypoint
 docker_networks.py    manages a lab's network
 docker_forwarder.py   publishes a node's port without restarting the node
 docker_labels.py      defines the labels that identify a lab's Docker objects
-docker_pause.py       pauses and resumes containers
+docker_pause.py       pauses a container once its commands have started
 docker_disks.py       reads the disks of paused containers
 docker_changes.py     selects the files in which a container differs from its image
 guests.py             boots and controls the virtual machine in the container of a VM node

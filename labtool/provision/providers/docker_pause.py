@@ -1,7 +1,8 @@
-"""Pauses and resumes containers without freezing a command that is just starting.
+"""Pauses containers without freezing a command that is just starting.
 
-The daemon does not serialize `exec` and `pause`. If runc is frozen while it starts a command, the
-container's shim waits for it forever, and so does every later request, including `unpause`.
+The daemon does not serialize `exec` and `pause`, so it can freeze runc while that starts a command.
+Requests about that command then hang. Older daemons, such as Docker 20.10, hold the lock on the
+container's list of commands meanwhile (daemon/exec.go), which can block `unpause` too.
 """
 
 from __future__ import annotations

@@ -53,6 +53,7 @@ def _about(session: UiSession, _: Parameters) -> Json:
         "kubernetes": topology.versions.kubernetes,
         "nodes": [node.name for node in topology.nodes],
         "cluster_nodes": [node.name for node in topology.cluster_nodes],
+        "etcd_members": len(topology.etcd_members),
         "first_node": topology.masters[0].name,
         "language": session.language,
         "power": topology.has_containers,
@@ -118,10 +119,18 @@ class JsonApi(Guarded):
         except (LabtoolError, OSError) as error:
             invalid = isinstance(error, UsageError)
             self.set_status(HTTPStatus.BAD_REQUEST if invalid else HTTPStatus.SERVICE_UNAVAILABLE)
-            result = {"error": str(error)}
+            result = {"error": _message(error)}
         self.write(result)
 
     post = get
+
+
+def _message(error: LabtoolError | OSError) -> str:
+    """Add a next step to an error of the system, such as a timeout of the Docker daemon."""
+    if isinstance(error, LabtoolError):
+        return str(error)
+    next_step = "try again; if it fails again, run labtool doctor on the lab's host"
+    return str(LabtoolError("the request failed", cause=str(error), next_step=next_step))
 
 
 class _Api(JsonApi):

@@ -4,7 +4,7 @@ import { button, empty, failure, field, fill, h, option, reportFrame, saveButton
 import { t } from "./i18n.js";
 import { jobRunner } from "./job.js";
 
-export function reportsView(_lab, signal) {
+export function reportsView(lab, signal) {
   const area = h("select", option("", t("All checks")));
   const fault = h("select");
   const verify = button(t("Run verify"), () => job.run("verify", { area: area.value }), "primary");
@@ -39,6 +39,8 @@ export function reportsView(_lab, signal) {
     ({ areas, faults }) => {
       area.append(...areas.map((name) => option(name)));
       fill(fault, Object.entries(faults).map(([id, name]) => option(id, name)));
+      // The faults before this one are limited to the time of a failover, which needs another member.
+      if (lab.etcd_members === 1) fault.value = Object.keys(faults).find((id) => faults[id] === "kill-all");
     },
     (error) => fill(result, failure(error)),
   );

@@ -179,6 +179,13 @@ def test_connection_limit_closes_those_of_the_address_that_has_the_most():
     assert closed == ["flood", "flood"]
 
 
+def test_timeout_of_the_daemon_is_shown_with_a_next_step(client, monkeypatch):
+    monkeypatch.setitem(ENDPOINTS, "POST cluster/power", Mock(side_effect=TimeoutError("120 s")))
+    response = client.post("api/cluster/power?node=m1&action=restore")
+    assert response.status_code == 503
+    assert "120 s\nnext: try again" in response.json()["error"]
+
+
 def test_web_ui_api_rejects_unknown_parameter_values(client):
     assert client.get("terminal?node=other-m1", headers=WEBSOCKET).status_code == 404
     assert client.get("api/cluster/power?node=m1&action=stop").status_code == 404
