@@ -14,42 +14,62 @@ import re
 import sys
 import time
 import tracemalloc
+from functools import partial
 from pathlib import Path
 from typing import Any
 
 sys.path.append(str(Path(__file__).resolve().parents[1]))
 from labtool.diagnosis.root_cause import diagnose, follow_up, probe_request
 from labtool.diagnosis.root_cause.observation import Observation
+from labtool.node_scripts.network import compact_routes
 from tests.helpers.recordings import DIRECTORY, SUFFIX, Recording
 
 # The first is a fault of one control-plane node, and the others affect every worker.
 FAULTS = ("sa-key-differs", "coredns-role-outdated", "kube-proxy-old-api-address")
-RUNS = 5
+RUNS = 3
+TUNNEL = "flannel.1"
+KUBELET_CLIENT = "/var/lib/kubelet/pki/kubelet-client-current.pem"
+KUBELET_CONF = "/etc/kubernetes/kubelet.conf"
 
 
-def add_worker(recording: Recording, number: int) -> None:
-    """Add a copy of w1 with its own name, address and pod CIDR."""
+def add_workers(recording: Recording, count: int) -> None:
+    """Add copies of w1, each with its own name, address and pod CIDR, and routes between all."""
     topology, observation = recording.topology, recording.observation
-    api, spec, name = observation["api"], topology["spec"], f"w{number}"
+    api, spec, nodes = observation["api"], topology["spec"], observation["nodes"]
     worker = next(node for node in topology["nodes"] if node["name"] == "w1")
     subnet = api["nodes"]["w1"]["pod_cidrs"][0].rpartition(".")[0]
-    new = {"w1": name, worker["address"]: f"192.0.2.{number}", subnet: f"10.244.{number + 9}"}
-    old = re.compile(rf"(?<![\w+/])({'|'.join(map(re.escape, new))})(?![\w+])")
+    pods = [pod for pod in api["pods"] if pod["node"] == "w1"]
+    tests = {
+        n: [c for c in facts["connections"] if c["node"] == "w1"] for n, facts in nodes.items()
+    }
+    # These would give every copy the identity of w1.
+    nodes["w1"]["certificates"].pop(KUBELET_CLIENT)
+    nodes["w1"]["kubeconfigs"][KUBELET_CONF]["pem"] = []
+    for number in range(2, count + 2):
+        name, (high, low) = f"w{number}", divmod(number + 9, 256)
+        new = {
+            "w1": name,
+            worker["address"]: f"198.18.{high}.{low}",
+            subnet: f"10.{244 + high}.{low}",
+        }
+        copy = partial(_renamed, new=new)
+        topology["nodes"].append(copy(worker))
+        tables = (nodes, observation["states"], api["nodes"], api["kubelets"])
+        for by_node in (*tables, spec["units"], spec["flags"]):
+            by_node[name] = copy(by_node["w1"])
+        api["pods"] += copy(pods)
+        for other in tests.keys() - {"w1"}:
+            nodes[other]["connections"] += copy(tests[other])
+    cidrs = {name: node["pod_cidrs"][0] for name, node in api["nodes"].items()}
+    for name in cidrs:
+        routes = [route for route in nodes[name]["routes"] if route.get("dev") != TUNNEL]
+        routes += ({"dst": cidr, "dev": TUNNEL} for other, cidr in cidrs.items() if other != name)
+        nodes[name]["routes"] = compact_routes(routes, [TUNNEL])
 
-    def copy(value: Any) -> Any:
-        return json.loads(old.sub(lambda match: new[match[0]], json.dumps(value)))
 
-    topology["nodes"].append(copy(worker))
-    nodes = observation["nodes"]
-    for by_node in (nodes, observation["states"], api["nodes"], api["kubelets"]):
-        by_node[name] = copy(by_node["w1"])
-    for by_node in (spec["units"], spec["flags"]):
-        by_node[name] = copy(by_node["w1"])
-    api["pods"] += copy([pod for pod in api["pods"] if pod["node"] == "w1"])
-    for other, facts in nodes.items():
-        facts["routes"].append({"dst": f"{subnet if other == name else new[subnet]}.0/24"})
-        if other != "w1":
-            facts["connections"] += copy([c for c in facts["connections"] if c["node"] == "w1"])
+def _renamed(value: Any, new: dict[str, str]) -> Any:
+    old = rf"(?<![\w+/])({'|'.join(map(re.escape, new))})(?![\w+])"
+    return json.loads(re.sub(old, lambda match: new[match[0]], json.dumps(value)))
 
 
 def analyze(recording: Recording, facts: str) -> int:
@@ -67,8 +87,7 @@ def analyze(recording: Recording, facts: str) -> int:
 def measure(fault: str, size: int) -> str:
     """Return the shortest CPU time of several runs, and the peak of Python's allocations."""
     recording = Recording.load(DIRECTORY / f"kubeadm-{fault}{SUFFIX}")
-    for number in range(size - len(recording.topology["nodes"])):
-        add_worker(recording, number + 2)
+    add_workers(recording, size - len(recording.topology["nodes"]))
     facts, seconds = json.dumps(recording.observation), []
     for _ in range(RUNS):
         started = time.process_time()
@@ -78,10 +97,10 @@ def measure(fault: str, size: int) -> str:
     causes = analyze(recording, facts)
     peak = tracemalloc.get_traced_memory()[1] / 2**20
     tracemalloc.stop()
-    return f"{fault:28} {size:3} nodes {min(seconds):6.2f} s {peak:6.1f} MiB  causes: {causes}"
+    return f"{fault:28} {size:4} nodes {min(seconds):6.2f} s {peak:6.1f} MiB  causes: {causes}"
 
 
 if __name__ == "__main__":
     for recorded in FAULTS:
-        for count in map(int, sys.argv[1:] or ("5", "10", "20", "40")):
+        for count in map(int, sys.argv[1:] or ("10", "100", "1000")):
             print(measure(recorded, count), flush=True)

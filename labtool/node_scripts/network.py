@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import base64
 import contextlib
+import ipaddress
 import json
 import re
 import socket
 import time
-from collections.abc import Iterator
+from collections import Counter
+from collections.abc import Collection, Iterator
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -302,6 +304,31 @@ def _pod_connection(connections: list[dict[str, Any]], timeout: float) -> str:
     return ""
 
 
+def compact_routes(routes: list[dict[str, Any]], devices: Collection[str]) -> list[dict[str, Any]]:
+    """Join the routes through a tunnel into ranges, because there is one for every other node.
+
+    A range has the prefix length of its routes in `each`. Routes to the same destination stay as
+    they are, because their order matters.
+    """
+    counts = Counter(route["dst"] for route in routes)
+    others: list[dict[str, Any]] = []
+    groups: dict[tuple[str, int, int], list[Any]] = {}
+    for route in routes:
+        if route.get("dev") in devices and "/" in route["dst"] and counts[route["dst"]] == 1:
+            network = ipaddress.ip_network(route["dst"])
+            groups.setdefault((route["dev"], network.version, network.prefixlen), []).append(
+                network
+            )
+        else:
+            others.append(route)
+    ranges = [
+        {"dst": str(joined), "dev": device, "each": length}
+        for (device, _, length), networks in groups.items()
+        for joined in ipaddress.collapse_addresses(networks)
+    ]
+    return [*others, *ranges]
+
+
 def send_requests(request: dict[str, Any]) -> dict[str, Any]:
     """Test the node's connections to other nodes, through the tunnel, and to the DNS Service."""
     timeout, tunnel = request["timeout"], request.get("tunnel") or {"devices": ()}
@@ -318,7 +345,7 @@ def send_requests(request: dict[str, Any]) -> dict[str, Any]:
     ]
     errors = iter(concurrently(tests))  # consumed below in the order of `tests`
     return {
-        "routes": routes,
+        "routes": compact_routes(routes, tunnel["devices"]),
         "conntrack": _conntrack(),
         "connections": [{**target, "error": next(errors)} for target in request["connect"]],
         "queries": [{**query, "error": next(errors)} for query in request["resolve"]],

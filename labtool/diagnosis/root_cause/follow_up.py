@@ -86,7 +86,7 @@ def plan(topology: Topology, survey: Observation, known: Collection[str] = ()) -
 
 def _nodes_with_logs(topology: Topology, survey: Observation, parts: list[Part]) -> set[str]:
     """Return the nodes whose logs may show why these parts fail."""
-    nodes = {node for part in parts for node in _hosts(part, survey)}
+    nodes = {node for part in set(parts) for node in _hosts(part, survey)}
     # Only the API servers' logs show why a write fails or hangs.
     if any(part.component in ELECTED for part in parts):
         nodes |= {node.name for node in topology.masters}

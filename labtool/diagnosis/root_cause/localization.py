@@ -13,7 +13,6 @@ number of symptoms that a part explains minus the number of its checks that pass
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
@@ -121,29 +120,29 @@ def _down_parts(
     symptoms: Sequence[Symptom], known: Sequence[BrokenPart], dependencies: Dependencies
 ) -> list[BrokenPart]:
     """Return further parts that are down although their dependencies work."""
-    broken = [part for finding in known for part in finding.broken]
-    down_counts = Counter(s.suspects[0] for s in symptoms if s.down)
+    tracker = parts.Unavailability(dependencies)
+    unavailable = tracker.add(part for finding in known for part in finding.broken)
+    down: dict[Part, list[Symptom]] = {}
+    for symptom in (s for s in symptoms if s.down):
+        down.setdefault(symptom.suspects[0], []).append(symptom)
     primary_suspects = {s.suspects[0] for s in symptoms}
-    findings: list[BrokenPart] = []
+    findings: dict[Part, BrokenPart] = {}
     # Within a layer, take the part with more symptoms first: the other may only lack quorum.
-    for part in sorted(down_counts, key=lambda p: (parts.layer(p), -down_counts[p], p)):
-        unavailable = dependencies.unavailable_parts(broken)
-        if part in unavailable or not dependencies.needs(part).isdisjoint(unavailable):
+    for part in sorted(down, key=lambda p: (parts.layer(p), -len(down[p]), p)):
+        if any(needed in unavailable for needed in dependencies.needs(part)):
             continue
-        lower = _underlying_part(part, symptoms, primary_suspects)
-        broken += [lower, part]
-        if existing := next((f for f in findings if f.part == lower), None):
+        lower = _underlying_part(part, down[part], primary_suspects)
+        unavailable = tracker.add([lower, part])
+        if existing := findings.get(lower):
             existing.blocked += (part,)
         else:
-            findings.append(BrokenPart(lower, down=True, blocked=(part,) if part != lower else ()))
-    return findings
+            findings[lower] = BrokenPart(lower, down=True, blocked=(part,) if part != lower else ())
+    return list(findings.values())
 
 
 def _underlying_part(part: Part, symptoms: Iterable[Symptom], primary_suspects: set[Part]) -> Part:
     """Return the lower-layer part that a part's symptoms point to, such as its certificates."""
-    secondary_suspects = {
-        p for s in symptoms if s.down and s.suspects[0] == part for p in s.suspects[1:]
-    }
+    secondary_suspects = {p for symptom in symptoms for p in symptom.suspects[1:]}
     lower = [
         p
         for p in secondary_suspects & primary_suspects
@@ -216,14 +215,16 @@ def _misbehaving_parts(
     """Pick the part that explains the most symptoms, and repeat until none is left."""
     findings, unexplained = [], list(symptoms)
     while unexplained:
-        best = max(
-            _all_suspects(unexplained), key=lambda part: _score(part, unexplained, passed_runs)
-        )
+        suspecting: dict[Part, list[Symptom]] = {part: [] for part in _all_suspects(unexplained)}
+        for symptom in unexplained:
+            for part in set(symptom.suspects):
+                suspecting[part].append(symptom)
+        best = max(suspecting, key=lambda part: _score(part, suspecting[part], passed_runs))
         finding = BrokenPart(best)
-        for symptom in [s for s in unexplained if best in s.suspects]:
+        for symptom in suspecting[best]:
             is_direct = symptom.suspects[0].component == best.component
             (finding.direct if is_direct else finding.indirect).append(symptom)
-            unexplained.remove(symptom)
+        unexplained = [symptom for symptom in unexplained if best not in symptom.suspects]
         findings.append(finding)
     return sorted(findings, key=_sort_key)
 
@@ -244,13 +245,12 @@ def _all_suspects(symptoms: Iterable[Symptom]) -> list[Part]:
 
 
 def _score(
-    part: Part, symptoms: Sequence[Symptom], passed_runs: Mapping[str, Sequence[tuple[Part, ...]]]
+    part: Part, explained: Sequence[Symptom], passed_runs: Mapping[str, Sequence[tuple[Part, ...]]]
 ) -> tuple[int, int, bool]:
     """Score a suspect: the symptoms it explains, minus passing runs of the same checks.
 
     Ties go to the part that is the primary suspect more often, then to one on a specific node.
     """
-    explained = [s for s in symptoms if part in s.suspects]
     # An ID such as `V-ETCD-HEALTH[m2]` is the check's name followed by its target.
     names = {s.id.partition("[")[0] for s in explained}
     passed = sum(part in involved for name in names for involved in passed_runs.get(name, ()))

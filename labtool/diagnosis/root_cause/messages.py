@@ -7,7 +7,7 @@ import shlex
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
-from labtool.console import format_duration
+from labtool.console import format_duration, summarize
 from labtool.diagnosis import commands
 from labtool.diagnosis.root_cause.attribution import Explanation, Fit
 from labtool.diagnosis.root_cause.localization import BrokenPart
@@ -42,7 +42,7 @@ _STATE_LABELS = {"exited": "off", "created": "off", "dead": "off"}
 _SLOWED_BY_LOAD = {*CONTROL_PLANE, ETCD, KUBELET, *runtimes.UNITS}
 # The load average per CPU above which health checks of a working lab can time out.
 _BUSY_LOAD = 8
-_MAX_CLUES, _MAX_EFFECTS = 3, 3
+_MAX_CLUES, _MAX_EFFECTS, _MAX_NODES = 3, 3, 10
 # Stands for the node in a sentence, as in `Clue.pattern`.
 _ANY_NODE = "\0"
 
@@ -85,10 +85,15 @@ def _joined(first: Cause, second: Cause, pattern: str, second_clue: Clue | None)
         first,
         evidence=evidence,
         nodes=nodes,
-        what=pattern.replace(_ANY_NODE, join_names(nodes)),
+        what=pattern.replace(_ANY_NODE, _node_names(nodes)),
         shown_by=first.shown_by + second.shown_by,
         follow=first.follow + second.follow,
     )
+
+
+def _node_names(nodes: Sequence[str]) -> str:
+    """Name the nodes, or the first of very many. A cause's `nodes` has all of them."""
+    return join_names(nodes) if len(nodes) <= _MAX_NODES else summarize(nodes, _MAX_NODES)
 
 
 def _is_only_known_as_down(explanation: Explanation) -> bool:
@@ -221,7 +226,7 @@ def merged(clues: Iterable[Clue]) -> list[Clue]:
     for clue in clues:
         twins.setdefault(clue.pattern, []).append(clue)
     return [
-        replace(group[0], what=key.replace(_ANY_NODE, join_names(sorted({c.node for c in group}))))
+        replace(group[0], what=key.replace(_ANY_NODE, _node_names(sorted({c.node for c in group}))))
         for key, group in twins.items()
     ]
 
@@ -330,7 +335,7 @@ def reconnecting(topology: Topology, api_uptime: float) -> Note:
 def _describe_nodes(topology: Topology, nodes: Sequence[str], facts: Facts) -> str:
     stopped = [facts.stopped_nodes.get(node, UnavailableNode("running")) for node in nodes]
     all_stopped = len(nodes) == len(topology.nodes) > 1
-    subject = "all nodes" if all_stopped else join_names(nodes)
+    subject = "all nodes" if all_stopped else _node_names(nodes)
     singular = len(nodes) == 1
     if stopped[0].state == "running":
         return f"{subject} {'is' if singular else 'are'} running but not responding"

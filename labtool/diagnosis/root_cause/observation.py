@@ -59,6 +59,8 @@ class NodeFacts:
             kubelet flags also has the kubelet's `error` for them.
         paths: the type of each path that those files refer to, such as `directory` or `absent`.
         digests: a short hash of each key file that control-plane nodes share.
+        routes: as `ip -json route` prints them. One with `each` stands for all routes of that
+            prefix length within its `dst`.
         firewall: the rules that drop packets and do not belong to Kubernetes or the CNI plugin.
         queueing: the queueing disciplines that delay or drop packets.
         connections, queries: TCP and DNS tests. Each names its `component`, `node` and `error`.
@@ -230,7 +232,7 @@ class Observation:
     load: float = 0.0
     unobserved: dict[str, str] = field(default_factory=dict)
 
-    @property
+    @cached_property
     def unavailable(self) -> set[str]:
         """The nodes that are not running or do not respond."""
         return self.states.keys() - self.nodes.keys() - self.unobserved.keys()

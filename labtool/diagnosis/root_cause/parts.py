@@ -7,9 +7,13 @@ labtool.model.plan.components.
 
 from __future__ import annotations
 
+import itertools
 import re
-from collections.abc import Collection, Iterable
+from collections import defaultdict
+from collections.abc import Iterable
+from collections.abc import Set as AbstractSet
 from dataclasses import dataclass
+from functools import cached_property
 from pathlib import PurePosixPath
 
 from labtool.diagnosis.root_cause.model import (
@@ -216,24 +220,53 @@ class Dependencies:
         is_local = name in self._components[node] and name != caller.name
         return Part(name, node if is_local else "")
 
-    def unavailable_parts(self, broken: Collection[Part]) -> frozenset[Part]:
-        """Return the broken parts, plus a node-less part for each component that is unavailable.
+    def unavailable_parts(self, broken: Iterable[Part]) -> frozenset[Part]:
+        """Return the broken parts, plus a node-less part for each component that is unavailable."""
+        return frozenset(Unavailability(self).add(broken))
 
-        etcd needs a quorum. Every other component needs one working instance.
-        """
-        unavailable = frozenset(broken)
-        while True:
-            names = {name for components in self._components.values() for name in components}
-            added = {
-                Part(name) for name in names if self._is_unavailable(name, unavailable)
-            } - unavailable
-            if not added:
-                return unavailable
-            unavailable |= added
+    @cached_property
+    def _serving(self) -> dict[str, tuple[Part, ...]]:
+        """The instances of each component, without the members of a second etcd, as for Events."""
+        names = {name for components in self._components.values() for name in components}
+        members = tuple(Part(ETCD, node.name) for node in self._topology.etcd_members)
+        return {name: members if name == ETCD else self.instances(name) for name in names}
 
-    def _is_unavailable(self, component: str, broken: frozenset[Part]) -> bool:
-        instances = self.instances(component)
-        if component == ETCD:  # without the members of a second cluster, such as for Events
-            instances = tuple(Part(ETCD, node.name) for node in self._topology.etcd_members)
-        working = sum(self.needs(part).isdisjoint(broken) for part in instances)
-        return working < (quorum_size(len(instances)) if component == ETCD else 1)
+    @cached_property
+    def tolerance(self) -> dict[str, int]:
+        """How many instances each component can lose. etcd needs a quorum, and others only one."""
+        return {
+            name: len(instances) - (quorum_size(len(instances)) if name == ETCD else 1)
+            for name, instances in self._serving.items()
+        }
+
+    @cached_property
+    def dependents(self) -> dict[Part, list[Part]]:
+        """The instances that need each part."""
+        dependents = defaultdict(list)
+        for instance in itertools.chain(*self._serving.values()):
+            for part in self.needs(instance):
+                dependents[part].append(instance)
+        return dependents
+
+
+class Unavailability:
+    """Tracks which components are unavailable as more parts turn out to be broken."""
+
+    def __init__(self, dependencies: Dependencies) -> None:
+        self._dependencies = dependencies
+        self._parts: set[Part] = set()
+        self._lost: dict[str, set[Part]] = defaultdict(set)
+
+    def add(self, broken: Iterable[Part]) -> AbstractSet[Part]:
+        """Add broken parts. Return all of them, and a node-less part for each lost component."""
+        pending = list(broken)
+        while pending:
+            if (part := pending.pop()) in self._parts:
+                continue
+            self._parts.add(part)
+            for instance in self._dependencies.dependents.get(part, ()):
+                name = instance.component
+                self._lost[name].add(instance)
+                if len(self._lost[name]) > self._dependencies.tolerance[name]:
+                    pending.append(Part(name))
+        return self._parts

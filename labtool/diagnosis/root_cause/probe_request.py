@@ -54,7 +54,7 @@ class _Servers(NamedTuple):
 def for_node(topology: Topology, node: Node, timeout: float, peers: Container[str]) -> Json:
     """Return the argument of the probes. The node tests its connections only to `peers`."""
     installed = {c.name: c for c in topology.components(node) if c.runs_as is not RunsAs.ENGINE}
-    has_services = node in topology.expected_nodes and topology.has_pod_network
+    has_services = topology.expects(node) and topology.has_pod_network
     runtime = topology.runtime(node.name)
     proxy = local_proxy(topology, node)
     leftovers = topology.cni.leftovers
@@ -124,7 +124,7 @@ def _connections(topology: Topology, node: Node) -> Iterator[_Connection]:
         yield _Connection(
             ENDPOINT, node="", host=endpoint.hostname or "", port=endpoint.port or 443
         )
-    if node in topology.expected_nodes and PROXY in (c.name for c in topology.components(node)):
+    if topology.expects(node) and PROXY in (c.name for c in topology.components(node)):
         yield _Connection(PROXY, node.name, host=topology.api_service_address, port=443)
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from http import HTTPStatus
 from typing import NamedTuple
@@ -66,6 +66,7 @@ _NOT_FOLLOWING = "is running, but does not follow the leader of the other member
 def observed(topology: Topology, observation: Observation) -> list[Symptom]:
     """Return the symptoms on the nodes, then those that the API reports."""
     symptoms: list[Symptom] = []
+    unreachable = _unreachable_dns_nodes(observation)
     for node in topology.nodes:
         if facts := observation.nodes.get(node.name):
             on_node = (
@@ -73,7 +74,7 @@ def observed(topology: Topology, observation: Observation) -> list[Symptom]:
                 *_kubeconfigs(topology, node, facts),
                 *_connections(topology, node, facts),
                 *_pod_connection(topology, node, facts),
-                *_queries(topology, node, observation),
+                *_queries(topology, node, observation, unreachable),
                 *_tunnels(topology, node, observation),
             )
             symptoms += (replace(symptom, sender=node.name) for symptom in on_node)
@@ -306,17 +307,20 @@ def _pod_connection(topology: Topology, node: Node, facts: NodeFacts) -> Iterato
         yield _symptom(what, Kind.REFUSED, *suspects, error=error)
 
 
-def _queries(topology: Topology, node: Node, observation: Observation) -> Iterator[Symptom]:
+def _unreachable_dns_nodes(observation: Observation) -> list[Part]:
+    """Return the nodes that are down, but get DNS queries until their Nodes are NotReady."""
+    pods = (observation.api and observation.api.pods) or ()
+    hosts = (pod["node"] for pod in pods if pod["name"].startswith(f"kube-system_{DNS}-"))
+    return [Part(NODE, node) for node in hosts if node in observation.unavailable]
+
+
+def _queries(
+    topology: Topology, node: Node, observation: Observation, unreachable: Sequence[Part]
+) -> Iterator[Symptom]:
     api = observation.api or ApiFacts()
     expected = {""}
     if any(only_pods for *_, only_pods in api.policies or ()):
         expected.add("timed out")  # a NetworkPolicy keeps the nodes from CoreDNS
-    # The Service keeps sending queries to a pod whose node is down, until that Node is NotReady.
-    unreachable = [
-        Part(NODE, pod["node"])
-        for pod in api.pods or ()
-        if pod["name"].startswith(f"kube-system_{DNS}-") and pod["node"] in observation.unavailable
-    ]
     for query in (q for q in observation.nodes[node.name].queries if q["error"] not in expected):
         what = f"{node.name} cannot resolve {query['name']}"
         has_proxy = any(component.name == PROXY for component in topology.components(node))
@@ -512,7 +516,7 @@ def _nodes(topology: Topology, api: ApiFacts) -> Iterator[Symptom]:
         kubelet = Part(KUBELET, node.name)
         registered = api.nodes.get(node.name)
         if registered is None:
-            if node in topology.expected_nodes:
+            if topology.expects(node):
                 yield _symptom(f"the cluster has no Node {node.name}", Kind.ABSENT, kubelet)
             continue
         for condition, (status, message) in registered["conditions"].items():
@@ -573,6 +577,9 @@ def _workloads(topology: Topology, observation: Observation, api: ApiFacts) -> I
     if api.pods is None or not topology.has_pod_network:
         return
     seen = set()
+    on_node: dict[str, list[Json]] = {}
+    for pod in api.pods:
+        on_node.setdefault(pod["node"], []).append(pod)
     for node in topology.cluster_nodes:
         for component in topology.components(node):
             if component.runs_as not in {RunsAs.DEPLOYMENT, RunsAs.DAEMON_SET}:
@@ -583,9 +590,8 @@ def _workloads(topology: Topology, observation: Observation, api: ApiFacts) -> I
                 continue
             seen.add((component.where, part.node))
             pattern = pod_pattern(component, node)
-            pods = [pod for pod in api.pods if re.fullmatch(pattern, pod["name"])]
-            if is_per_node:
-                pods = [pod for pod in pods if pod["node"] == node.name]
+            candidates = on_node.get(node.name, []) if is_per_node else api.pods
+            pods = [pod for pod in candidates if re.fullmatch(pattern, pod["name"])]
             # During a rollout, an old pod keeps serving while the new ones fail.
             failing = [p for p in pods if p.get("fails") and p["node"] in observation.nodes]
             is_expected = pods or topology.creates_cluster

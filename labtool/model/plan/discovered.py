@@ -52,12 +52,43 @@ class DiscoveredTopology(Topology):
             n for n in hosts if not is_only_override(self.etcd_endpoints(n), api_server_flags)
         )
 
+    # A diagnosis asks for these once for each of thousands of nodes.
+
+    @cached_property
+    def _components(self) -> dict[str, tuple[Component, ...]]:
+        return {}
+
+    @cached_property
+    def _by_role(self) -> dict[Role, tuple[Node, ...]]:
+        return {role: tuple(node for node in self.nodes if node.role is role) for role in Role}
+
+    @cached_property
+    def _by_name(self) -> dict[str, Node]:
+        return {node.name: node for node in self.nodes}
+
+    @cached_property
+    def cluster_nodes(self) -> tuple[Node, ...]:
+        """The nodes that run a kubelet."""
+        return super().cluster_nodes
+
+    def _nodes_with_role(self, role: Role) -> tuple[Node, ...]:
+        return self._by_role[role]
+
+    def node(self, name: str) -> Node:
+        """Return the node with this name, or that of this host of the inventory."""
+        return self._by_name.get(name) or super().node(name)
+
     def default_taints(self, node: Node) -> tuple[str, ...]:
         """Return the taints that kubeadm sets."""
         return (CONTROL_PLANE_TAINT,) if node.role is Role.MASTER else ()
 
     def components(self, node: Node) -> tuple[Component, ...]:
         """Return the components that should run on a node, with the ports that they use there."""
+        if node.name not in self._components:
+            self._components[node.name] = self._configured(node)
+        return self._components[node.name]
+
+    def _configured(self, node: Node) -> tuple[Component, ...]:
         other_runtimes = set(runtimes.UNITS) - {self.runtime(node.name).unit}
         return tuple(
             configured(c, {section_of(c): self.flags(node, c.name)}).without_calls(other_runtimes)

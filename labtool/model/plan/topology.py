@@ -134,7 +134,11 @@ class Topology:
     @property
     def expected_nodes(self) -> tuple[Node, ...]:
         """The nodes that labtool joins to the cluster. The user may not have joined the others."""
-        return self.cluster_nodes if self.creates_cluster else ()
+        return tuple(filter(self.expects, self.nodes))
+
+    def expects(self, node: Node) -> bool:
+        """Return whether a node is one of `expected_nodes`."""
+        return self.creates_cluster and node.role in CLUSTER
 
     @property
     def vm_nodes(self) -> tuple[Node, ...]:

@@ -26,9 +26,10 @@ def clues(view: NodeView) -> Iterator[Clue]:
             yield _clue(view, path, f"on {mount}, which is mounted with noexec", remedy)
         else:
             yield _clue(view, path, "not executable", remedies.run("chmod", "755", path))
+    if not (absent := {*BINARIES} - {posixpath.basename(path) for path in own}):
+        return
     peers = (peer for peer in view.peers if peer.runtime == view.runtime)
     elsewhere = {path for peer in peers for path in peer.facts.binaries or ()}
-    absent = {*BINARIES} - {posixpath.basename(path) for path in own}
     for path in sorted(elsewhere):
         if posixpath.basename(path) in absent:
             yield _clue(view, path, "missing", remedies.Restore((path,)))

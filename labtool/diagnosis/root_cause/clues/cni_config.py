@@ -27,7 +27,7 @@ def clues(view: NodeView) -> list[Clue]:
 
 def _defects(view: NodeView) -> Iterator[Clue]:
     plugin, files = view.topology.pod_network, view.facts.files
-    if not plugin or files is None or view.node not in view.topology.expected_nodes:
+    if not plugin or files is None or not view.topology.expects(view.node):
         return
     paths = sorted(filter(_is_configuration, files))
     if not paths:

@@ -91,9 +91,9 @@ def _existing(view: NodeView, path: str, kubeconfig: Kubeconfig) -> Iterator[Clu
 
 def _other_owner(view: NodeView, path: str) -> str:
     """Return the other node that a kubelet authenticates as, such as on a clone of its disk."""
-    user = client_name(view, path)
-    others = (node.name for node in view.topology.cluster_nodes if node != view.node)
-    return next((name for name in others if user == f"system:node:{name}"), "")
+    prefix, _, name = client_name(view, path).partition("system:node:")
+    others = (node.name for node in view.topology.cluster_nodes)
+    return name if name and not prefix and name != view.name and name in others else ""
 
 
 def _remedy(view: NodeView, path: str, user: str, problem: str) -> remedies.Remedy:
@@ -143,7 +143,7 @@ def _was_installed(view: NodeView, path: str) -> bool:
     if path == HOME_KUBECONFIG and view.topology.owns_pki:
         return view.facts.paths.get(HOME_CERTIFICATE) != "absent"
     is_optional = path.endswith("/admin.conf") and not view.topology.is_lab
-    return view.node in view.topology.expected_nodes and not is_optional
+    return view.topology.expects(view.node) and not is_optional
 
 
 def _has_loaded(view: NodeView, component: str, kubeconfig: Json) -> bool:

@@ -163,8 +163,9 @@ class NodeView:
 
 def node_views(topology: Topology, observation: Observation) -> list[NodeView]:
     """Return a view of each node that was observed."""
-    return [
-        NodeView(topology, node, observation.nodes[node.name], observation)
-        for node in topology.nodes
-        if node.name in observation.nodes
-    ]
+    cached, views = observation.derived.get("views", (None, []))
+    if cached is not topology:
+        observed = (node for node in topology.nodes if node.name in observation.nodes)
+        views = [NodeView(topology, n, observation.nodes[n.name], observation) for n in observed]
+        observation.derived["views"] = topology, views
+    return list(views)

@@ -37,7 +37,7 @@ def _registration(topology: Topology, node: Node, registered: Json | None) -> It
     name, kubelet = node.name, Part(KUBELET, node.name)
     command = kubectl(topology, f"get node {name} -o yaml")
     if registered is None:
-        if node in topology.expected_nodes:
+        if topology.expects(node):
             what = f"the Node {name} was deleted, and a kubelet registers only when it starts"
             yield Clue(
                 Weight.CHANGE,
@@ -95,7 +95,8 @@ def _added_taint(topology: Topology, node: Node, taint: Json, *, all_tainted: bo
 
 def out_of_memory(topology: Topology, pods: list[Json]) -> Iterator[Clue]:
     """Yield the nodes whose memory limit has killed pods."""
-    for node in (n.name for n in topology.cluster_nodes if n not in topology.vm_nodes):
+    vms = topology.vm_nodes
+    for node in (n.name for n in topology.cluster_nodes if n not in vms):
         if names := [pod["name"] for pod in pods if pod["node"] == node]:
             limit = f"{node} is limited to {topology.spec['limits']['memory']} MiB"
             what = f"{limit}, and pods were killed for lack of memory: {summarize(names)}"

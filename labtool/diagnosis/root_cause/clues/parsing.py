@@ -6,7 +6,6 @@ Mappings are compared by field, flags by name, and any other text by line.
 
 from __future__ import annotations
 
-import copy
 import difflib
 import functools
 import itertools
@@ -71,15 +70,19 @@ def is_toml(path: str) -> bool:
     return path.endswith(".toml") or bool(_CRI_O_TOML.fullmatch(path))
 
 
+@functools.lru_cache  # several clues read each file, and most nodes have the same
 def parse(path: str, text: str) -> Any:
-    """Parse a YAML, JSON or TOML file by its extension. Return any other file's text."""
+    """Parse a YAML, JSON or TOML file by its extension. Return any other file's text.
+
+    The result is shared between callers, which must not change it.
+    """
     try:
         if is_toml(path):
             return tomllib.loads(text)
         if path.endswith((".json", ".conflist")):
             return json.loads(text)
         if path.endswith((".yaml", ".yml")):
-            return copy.deepcopy(_first_document(text))
+            return _first_document(text)
     except yaml.MarkedYAMLError as error:
         line = error.problem_mark.line + 1 if error.problem_mark else 1
         raise InvalidFileError(f"is not valid YAML: {error.problem} (line {line})") from error
@@ -88,7 +91,6 @@ def parse(path: str, text: str) -> Any:
     return f"{text}\n"
 
 
-@functools.lru_cache  # several clues read each manifest
 def _first_document(text: str) -> Any:
     loader = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
     # Aliases can expand without limit, and deep nesting overflows the stack of the C loader.

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import bisect
+import functools
 import ipaddress
 import itertools
 import re
@@ -15,6 +17,7 @@ from labtool.diagnosis.root_cause.model import (
     Clue,
     Weight,
 )
+from labtool.model import Json
 
 # The bridge that the CNI project's `bridge` plugin creates.
 BRIDGE = "cni0"
@@ -22,6 +25,7 @@ BRIDGE = "cni0"
 _SETTLE_SECONDS = 10
 # A node that is switched off leaves a few reservations behind.
 _MANY_ADDRESSES = 32
+_MAX_CIDRS = 16384
 _OTHER_ADDRESS = "already has an IP address different from"
 _VTEP = re.compile(r'"VNI": ?(\d+), ?"VtepMAC": ?"([\da-fA-F:]+)"')
 
@@ -44,18 +48,16 @@ def _shadowed_routes(view: NodeView) -> Iterator[Clue]:
     if not any(r["dev"] == BRIDGE and "linkdown" not in r.get("flags", ()) for r in routes):
         return
     devices = {BRIDGE, *view.topology.cni.devices.values()}
-    pod_cidrs = {cidr for node in view.nodes.values() for cidr in node.get("pod_cidrs", ())}
-    for position, pod_route in enumerate(routes):
-        if pod_route["dst"] not in pod_cidrs or pod_route["dev"] not in devices:
-            continue
-        # The kernel prefers the longest prefix, and then the route that is listed first.
-        rivals = [r for r in routes[:position] if r["dst"] == pod_route["dst"]]
-        rivals += [r for r in routes if _is_smaller_subnet(r["dst"], pod_route["dst"])]
-        for rival in (r for r in rivals if r["dev"] not in devices):
+    numbered = list(enumerate(routes))
+    pod_routes = [(position, route) for position, route in numbered if route["dev"] in devices]
+    rivals = [(position, route) for position, route in numbered if route["dev"] not in devices]
+    for (position, pod_route), (rival_position, rival) in itertools.product(pod_routes, rivals):
+        cidr = _shadowed_cidr(pod_route, rival, is_rival_first=rival_position < position)
+        if cidr and any(cidr in node.get("pod_cidrs", ()) for node in view.nodes.values()):
             yield view.clue(
                 Weight.FAULT,
                 f"the route `{rival['dst']} dev {rival['dev']}` on {view.name} takes pod traffic "
-                f"for {pod_route['dst']} away from {pod_route['dev']}",
+                f"for {cidr} away from {pod_route['dev']}",
                 [NETWORK, view.topology.pod_network],
                 "ip route",
                 remedy=remedies.Decision(
@@ -64,10 +66,20 @@ def _shadowed_routes(view: NodeView) -> Iterator[Clue]:
             )
 
 
-def _is_smaller_subnet(cidr: str, outer: str) -> bool:
-    inner_network, outer_network = (ipaddress.ip_network(c, strict=False) for c in (cidr, outer))
-    is_smaller = inner_network.prefixlen > outer_network.prefixlen
-    return is_smaller and inner_network.overlaps(outer_network)
+def _shadowed_cidr(route: Json, rival: Json, *, is_rival_first: bool) -> str:
+    """Return the destination of a route for which a rival takes traffic, if it does."""
+    network, other = _network(route["dst"]), _network(rival["dst"])
+    length = route.get("each", network.prefixlen)
+    # The kernel prefers the longest prefix, and then the route that is listed first.
+    is_preferred = other.prefixlen > length or (other.prefixlen == length and is_rival_first)
+    if not (is_preferred and other.overlaps(network)):
+        return ""
+    return str(other.supernet(new_prefix=length))
+
+
+@functools.lru_cache(maxsize=_MAX_CIDRS)  # all nodes have the same destinations
+def _network(cidr: str) -> ipaddress.IPv4Network | ipaddress.IPv6Network:
+    return ipaddress.ip_network(cidr, strict=False)
 
 
 def _unreserved_pods(view: NodeView) -> Iterator[Clue]:
@@ -148,36 +160,56 @@ def missing_pod_routes(views: Sequence[NodeView]) -> Iterator[Clue]:
         yield from overlapping
         return
     plugin = views[0].topology.pod_network
-    cidrs = {cidr: view.name for cidr, view in owners.items() if view.facts.process(plugin)}
+    cidrs = sorted((c for c, view in owners.items() if view.facts.process(plugin)), key=_position)
+    positions = list(map(_position, cidrs))
     for view in views:
         if not view.facts.routes or view.facts.uptime(plugin) <= _SETTLE_SECONDS:
             continue
-        destinations = {route["dst"] for route in view.facts.routes}
-        for cidr, name in cidrs.items():
-            if name != view.name and cidr not in destinations:
-                what = f"{view.name} has no route to {cidr}, the pod CIDR of {name}"
-                fix = f"restart the {plugin} pod on {view.name}"
-                yield view.clue(
-                    Weight.FAULT,
-                    what,
-                    [NETWORK],
-                    "ip route",
-                    fix=fix,
-                    remedy=remedies.Run(restarts=(plugin,)),
-                )
-                break  # the fix restores all routes
+        unrouted = (cidrs[index] for index in _unrouted(positions, view.facts.routes))
+        # The fix restores all routes, so one is enough.
+        if cidr := next((cidr for cidr in unrouted if owners[cidr] is not view), None):
+            yield view.clue(
+                Weight.FAULT,
+                f"{view.name} has no route to {cidr}, the pod CIDR of {owners[cidr].name}",
+                [NETWORK],
+                "ip route",
+                fix=f"restart the {plugin} pod on {view.name}",
+                remedy=remedies.Run(restarts=(plugin,)),
+            )
+
+
+def _position(cidr: str) -> tuple[int, int, int]:
+    """Return a key by which the CIDRs that one route or range stands for are adjacent."""
+    network = _network(cidr)
+    return network.version, network.prefixlen, int(network.network_address)
+
+
+def _unrouted(positions: Sequence[tuple[int, int, int]], routes: Iterable[Json]) -> Iterator[int]:
+    """Yield the index of each of the sorted CIDRs that has no route of its own."""
+    spans = []
+    for route in (route for route in routes if route["dst"] != "default"):
+        network = _network(route["dst"])
+        kind = network.version, route.get("each", network.prefixlen)
+        first = bisect.bisect_left(positions, (*kind, int(network.network_address)))
+        spans.append((first, bisect.bisect_right(positions, (*kind, int(network[-1])))))
+    routed_until = 0
+    for first, end in (*sorted(spans), (len(positions), 0)):
+        yield from range(routed_until, first)
+        routed_until = max(routed_until, end)
 
 
 def _overlapping_cidrs(views: Sequence[NodeView]) -> Iterator[Clue]:
     """Yield the nodes whose pod CIDR contains that of another node."""
     cidrs = [
-        (view, ipaddress.ip_network(cidr, strict=False))
+        (_network(cidr), view)
         for view in views
         for cidr in view.nodes.get(view.name, {}).get("pod_cidrs", ())
     ]
+    # In this order, a CIDR that contains others is followed by one of them.
+    cidrs.sort(key=lambda item: (item[0].version, item[0]))
     reported = set()
-    for (view, outer), (other, inner) in itertools.permutations(cidrs, 2):
-        if outer in reported or not outer.overlaps(inner) or outer.prefixlen > inner.prefixlen:
+    for (outer, view), (inner, other) in itertools.pairwise(cidrs):
+        if outer in reported or not outer.overlaps(inner):
             continue
         reported.add(outer)
         yield view.clue(

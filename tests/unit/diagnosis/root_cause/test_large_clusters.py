@@ -1,0 +1,73 @@
+"""Nodes send their routes as ranges, which must give the same diagnosis as the routes."""
+
+import ipaddress
+import random
+from dataclasses import replace
+
+import pytest
+
+from bench.cluster_size import TUNNEL, add_workers
+from labtool.diagnosis.root_cause.clues import pod_network
+from labtool.diagnosis.root_cause.clues.node_view import node_views
+from labtool.diagnosis.root_cause.diagnose import diagnose
+from labtool.diagnosis.root_cause.observation import Observation
+from labtool.node_scripts.network import compact_routes
+from tests.helpers.recordings import DIRECTORY, SUFFIX, Recording
+
+
+def cluster(name, workers):
+    recording = Recording.load(DIRECTORY / f"{name}{SUFFIX}")
+    add_workers(recording, workers)
+    return recording.cluster(), Observation.from_dict(recording.observation)
+
+
+@pytest.fixture(scope="module")
+def large():
+    return cluster("kubeadm-sa-key-differs", 30)
+
+
+def expanded(routes):
+    for route in routes:
+        if "each" in route:
+            subnets = ipaddress.ip_network(route["dst"]).subnets(new_prefix=route["each"])
+            yield from ({"dst": str(subnet), "dev": route["dev"]} for subnet in subnets)
+        else:
+            yield route
+
+
+def route_clues(topology, observation, routes):
+    nodes = observation.nodes | {"w1": replace(observation.nodes["w1"], routes=routes)}
+    views = node_views(topology, replace(observation, nodes=nodes))
+    (worker,) = (view for view in views if view.name == "w1")
+    return {c.what for c in (*pod_network.clues(worker), *pod_network.missing_pod_routes(views))}
+
+
+@pytest.mark.parametrize("seed", range(10))
+def test_missing_and_shadowed_routes_are_found_in_ranges(large, seed):
+    rng = random.Random(seed)  # noqa: S311
+    routes = list(expanded(large[1].nodes["w1"].routes))
+    missing, shadowed, intact = rng.sample([r for r in routes if r.get("dev") == TUNNEL], 3)
+    routes.remove(missing)
+    rival = {"dst": shadowed["dst"].replace("/24", rng.choice(["/24", "/26"])), "dev": "docker0"}
+    bridge = {"dst": large[1].api.nodes["w1"]["pod_cidrs"][0], "dev": "cni0"}
+    routes = [rival, *routes, {"dst": intact["dst"], "dev": "docker0"}, bridge]
+    compact = compact_routes(routes, [TUNNEL])
+    assert sorted(map(str, expanded(compact))) == sorted(map(str, routes))
+    assert len(compact) < len(routes)
+    clues = route_clues(*large, compact)
+    assert clues == route_clues(*large, routes)
+    assert len(clues) == 2
+    assert any(f"no route to {missing['dst']}," in clue for clue in clues)
+    assert any(f"traffic for {shadowed['dst']} away" in clue for clue in clues)
+
+
+def test_routes_to_a_thousand_nodes_are_a_few_ranges():
+    subnets = list(ipaddress.ip_network("10.244.0.0/14").subnets(new_prefix=24))[:1000]
+    routes = [{"dst": str(subnet), "dev": TUNNEL} for subnet in subnets if subnet != subnets[7]]
+    assert len(compact_routes(routes, [TUNNEL])) < 20
+
+
+def test_one_cause_on_many_nodes_is_one_entry():
+    causes = diagnose(*cluster("kubeadm-kube-proxy-old-api-address", 40)).causes
+    assert [len(cause.nodes) > 40 for cause in causes] == [True]
+    assert len(causes[0].what) < 300
