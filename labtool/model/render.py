@@ -34,6 +34,7 @@ from labtool.model.flags import REPEATED
 from labtool.model.spec.fields import merged
 from labtool.model.spec.networks import in_url
 from labtool.model.spec.node_settings import tolerations
+from labtool.model.spec.settings import mirrors_and_mirrored
 from labtool.paths import add_on_manifests, asset, cache_dir, private_dir
 
 EXTENSION = "labtool_extension"
@@ -166,6 +167,7 @@ def _environment(*directories: Path) -> jinja2.Environment:
         to_block_yaml=_to_block_yaml,
         amended=_amended,
         tolerations=tolerations,
+        mirrors_and_mirrored=mirrors_and_mirrored,
     )
     return environment
 

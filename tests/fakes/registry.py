@@ -73,10 +73,12 @@ class RunningRegistry:
 
     Attributes:
         requests: Each request received, as `METHOD path`. Proxy requests contain the full URL.
+        logins: Each `name:password` received.
     """
 
     port: int
     requests: list[str]
+    logins: set[str]
 
 
 class _Handler(BaseHTTPRequestHandler):
@@ -87,6 +89,9 @@ class _Handler(BaseHTTPRequestHandler):
     def do_GET(self) -> None:
         """Serve a manifest or a blob."""
         self.server.requests.append(f"{self.command} {self.path}")
+        scheme, _, encoded = self.headers.get("Authorization", "").partition(" ")
+        if scheme == "Basic":
+            self.server.logins.add(base64.b64decode(encoded).decode())
         credentials = self.server.login
         if credentials and self.headers.get("Authorization") != credentials:
             self._respond(401, b"", "text/plain", {"WWW-Authenticate": 'Basic realm="test"'})
@@ -127,6 +132,7 @@ class _Server(ThreadingHTTPServer):
         self.image = image
         self.login = f"Basic {base64.b64encode(login.encode()).decode()}" if login else ""
         self.requests: list[str] = []
+        self.logins: set[str] = set()
 
 
 @contextmanager
@@ -149,7 +155,7 @@ def serving(
     thread = threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True)
     thread.start()
     try:
-        yield RunningRegistry(server.server_address[1], server.requests)
+        yield RunningRegistry(server.server_address[1], server.requests, server.logins)
     finally:
         server.shutdown()
         server.server_close()

@@ -151,7 +151,8 @@ def _url(value: str) -> str:
         plain = parts._replace(netloc=parts.netloc.rpartition("@")[2]).geturl()
         raise ValueError(
             f"credentials in a URL can leak: use {plain} and add `credentials: FILE`, "
-            "a file with `username:` and `password:` and mode 0600"
+            "a file with `username:` and `password:` and mode 0600. For a mirror, add it to an "
+            "entry for the mirror's host in `registries`"
         )
     return value
 

@@ -227,12 +227,26 @@ class Registry(Strict):
     plain_http: bool = Field(default=False, description="connect to the registry without TLS")
     skip_verify: bool = Field(default=False, description="skip TLS certificate verification")
     credentials: LoginFile = Field(
-        "", description="a file with `username:` and `password:`, mode 0600"
+        "", description="a file with `username:` and `password:`, mode 0600; not sent to mirrors"
     )
+
+
+def _check_logins_use_tls(registries: dict[str, Registry]) -> dict[str, Registry]:
+    """Reject a mirror URL that would send its host's login without TLS."""
+    for mirror in (url for registry in registries.values() for url in registry.mirrors):
+        url = urllib.parse.urlsplit(mirror)
+        entry = registries.get(url.netloc)
+        if url.scheme == "http" and entry and entry.credentials and not entry.plain_http:
+            raise ValueError(
+                f"the mirror {mirror} would receive the credentials of {url.netloc} unencrypted; "
+                f"use https://, or set plain_http: true for {url.netloc}"
+            )
+    return registries
 
 
 Registries: TypeAlias = Annotated[
     dict[Annotated[str, AfterValidator(_registry_host)], Registry],
+    AfterValidator(_check_logins_use_tls),
     Field(description="mirrors, CA and credentials by registry (docs/labs/registries.md)"),
 ]
 
@@ -291,6 +305,20 @@ def registry_secrets(registries: dict[str, Any]) -> dict[str, dict[str, str]]:
             secrets[host] = {"ca": Path(ca).read_text(encoding="utf-8") if ca else ""}
             secrets[host] |= read_login(Path(login)) if login else {}
     return secrets
+
+
+def mirrors_and_mirrored(registries: dict[str, Any]) -> list[str]:
+    """Return the registries that are a mirror or have one.
+
+    The container runtime must hold their logins. The kubelet passes one login for a whole pull,
+    whereas the runtime can select one for each host.
+
+    Args:
+        registries: the `registries` field of a stored spec.
+    """
+    mirrors = [url for registry in registries.values() for url in registry["mirrors"]]
+    mirror_hosts = {urllib.parse.urlsplit(url).netloc for url in mirrors}
+    return [host for host, entry in registries.items() if entry["mirrors"] or host in mirror_hosts]
 
 
 def proxies_with_login(proxy: dict[str, Any]) -> dict[str, str]:

@@ -163,15 +163,15 @@ def test_feature_gates_flags_registries_and_proxy_take_effect(
         private = {
             "mirrors": [f"https://{gateway}:1", f"https://{gateway}:{mirror.port}"],
             "ca": "ca.crt",
-            "credentials": "login.yaml",
         }
+        login = {f"{gateway}:{mirror.port}": {"credentials": "login.yaml"}}
         proxied = {"mirrors": ["http://proxied.test"]}
         reconfigure(
             worker_lab,
             tmp_path,
             feature_gates=gates,
             extra_args={"etcd": {"max-txn-ops": 256}, "kube_proxy": {"v": 3}, "flannel": {"v": 2}},
-            registries={"private.test": private, "proxied.test": proxied},
+            registries={"private.test": private, "proxied.test": proxied, **login},
             proxy={"http": f"http://{gateway}:{proxy.port}"},
         )
         metric = 'kubernetes_feature_enabled{name="HPAScaleToZero",stage='
@@ -206,3 +206,34 @@ def test_unknown_feature_gate_fails_with_the_components_error(
         # Kubelets that started while no API server could run do not stop any pods by themselves.
         assert "the previous settings were restored" in failed.err
     assert worker_lab.ready_nodes() == {"m1", "w1"}
+
+
+def test_each_registry_login_is_sent_only_to_its_own_host(worker_lab: Lab, tmp_path: Path) -> None:
+    """Both mirrors ask for a login. The first has none, and the second rejects its own."""
+    gateway = worker_lab.topology["gateway"]
+    image, bundle = busybox_image(worker_lab, tmp_path), certificate(tmp_path, gateway)
+    for name in ("registry", "mirror"):
+        (tmp_path / name).touch(0o600)
+        (tmp_path / name).write_text(f"{{username: {name}, password: only-for-the-{name}}}")
+    logins = {name: f"{name}:only-for-the-{name}" for name in ("registry", "mirror")}
+    with (
+        serving(image, gateway, login=logins["registry"], certificate=bundle) as registry,
+        serving(image, gateway, login="someone:else") as open_mirror,
+        serving(image, gateway, login="someone:else", certificate=bundle) as private_mirror,
+        worker_lab.broken(),
+    ):
+        host, mirror_host = f"{gateway}:{registry.port}", f"{gateway}:{private_mirror.port}"
+        mirrors = [f"http://{gateway}:{open_mirror.port}", f"https://{mirror_host}"]
+        registries = {
+            host: {"mirrors": mirrors, "ca": "ca.crt", "credentials": "registry"},
+            mirror_host: {"credentials": "mirror"},
+        }
+        reconfigure(worker_lab, tmp_path, registries=registries)
+        run_on(worker_lab, "w1", "own-login", f"{host}/own/login:1")
+        worker_lab.remove_pod("own-login")
+        assert worker_lab.run("verify", "RUNTIME", "--json").data["passed"]
+    assert open_mirror.requests
+    assert open_mirror.logins == set()
+    assert private_mirror.logins == {logins["mirror"]}
+    assert registry.logins == {logins["registry"]}
+    worker_lab.on("w1", "test", "-e", "/etc/containerd/conf.d/credentials.toml", code=1)

@@ -135,8 +135,11 @@ def test_cri_o_pulls_through_a_private_mirror(lab, busybox, tmp_path):
     certificate = registry.certificate(tmp_path, gateway)
     with registry.serving(image, gateway, login="reader:secret", certificate=certificate) as mirror:
         mirrors = [f"https://{gateway}:1", f"https://{gateway}:{mirror.port}/v2/cache"]
-        private = {"mirrors": mirrors, "ca": "ca.crt", "credentials": "login.yaml"}
-        configure(lab, tmp_path, registries={"private.test": private})
+        registries = {
+            "private.test": {"mirrors": mirrors, "ca": "ca.crt"},
+            f"{gateway}:{mirror.port}": {"credentials": "login.yaml"},
+        }
+        configure(lab, tmp_path, registries=registries)
         trace(lab, "private.test/some/app:1")
     assert any("/v2/cache/some/app/blobs/" in request for request in mirror.requests)
     assert lab.script("m1", "stat -c %a /etc/crio/config.json") == "600\n"

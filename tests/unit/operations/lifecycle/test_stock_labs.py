@@ -127,7 +127,8 @@ def test_kubeadm_script_is_valid_and_rejects_unknown_commands(tmp_path):
 
 
 def test_kubelet_gets_registry_credentials(tmp_path):
-    topology, login = stock(), {"registry.test": {"username": "a", "password": "b"}}
+    topology = stock(registries={"registry.test": {}})
+    login = {"registry.test": {"username": "a", "password": "b"}}
     path = "/var/lib/kubelet/config.json"
     assert path not in files(topology, topology.workers[0], tmp_path)
     assert "YTpi" in files(topology, topology.workers[0], tmp_path, registries=login)[path]
