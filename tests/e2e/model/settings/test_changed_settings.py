@@ -33,7 +33,7 @@ def reconfigure(lab: Lab, directory: Path, code: int | None = 0, **fields: Any) 
     """Run `labtool create -f lab.yaml` with the lab's topology and name, plus these fields."""
     file = directory / "lab.yaml"
     file.write_text(yaml.safe_dump({"topology": lab.create_args[0], "name": lab.name, **fields}))
-    return lab.cli.run("create", "-f", str(file), code=code)
+    return lab.cli.run("create", "-f", str(file), "--allow-external", code=code)
 
 
 def component_pids(lab: Lab, node: str) -> dict[str, str]:
