@@ -147,3 +147,35 @@ def test_own_cluster_gets_the_wrong_setting_but_no_commands(stock):
     finally:
         lab.script("m3", f"mv /root/old.yaml {API_SERVER}")
         wait_until_healthy(operator)
+
+
+def test_snapshot_through_one_member_says_that_the_members_were_not_compared(stock, tmp_path):
+    lab, _ = stock
+    files = {"cacert": "ca.crt", "cert": "healthcheck-client.crt", "key": "healthcheck-client.key"}
+    for name in files.values():
+        (tmp_path / name).write_text(lab.script("m1", f"cat /etc/kubernetes/pki/etcd/{name}"))
+    options = [f"--{option}={tmp_path / name}" for option, name in files.items()]
+    options += [f"--endpoints=https://{lab.addresses['m1']}:2379", "--json"]
+    rule = f"INPUT -s {lab.topology['gateway']} -p tcp --dport 2379 -j DROP"
+    for node in ("m2", "m3"):
+        lab.script(node, f"iptables -I {rule}")
+    try:
+        saved = lab.cli.run("etcd", "snapshot", str(tmp_path / "one.db"), *options, code=4).data
+    finally:
+        for node in ("m2", "m3"):
+            lab.script(node, f"iptables -D {rule}")
+    assert "the members were not compared" in saved["unproven"]
+    assert (tmp_path / "one.db").exists()
+
+
+def test_summary_is_consistent_while_one_member_has_lost_its_data(stock):
+    """The lab does not recover, so this test comes last."""
+    lab, operator = stock
+    lab.script("m3", "rm -r /var/lib/etcd/member; pkill -KILL -x etcd")
+    for _ in range(5):
+        result = operator.run("status")
+        text = result.out + result.err
+        assert "quorum" not in text.replace("keeps its quorum", ""), text
+        assert len(result.out.splitlines()[-1]) < 200, text
+        assert max(map(len, result.err.splitlines())) < 700, text
+    assert result.out.splitlines()[-1].startswith("Degraded: "), text
