@@ -87,7 +87,7 @@ def check_and_take_hints(week):
     expect(panel).to_contain_text("Points: 0 of 4")
     for number in (1, 2):
         click(anna, "Hint")
-        expect(panel).to_contain_text(f"Hint {number} / 2")
+        expect(panel.get_by_text(f"Hint {number} / 2")).to_be_in_viewport()
         expect(panel).to_contain_text("Points: 0 of 4")
     click(anna, "Show solution")
     expect(panel.locator(".solution")).to_contain_text("solution:")

@@ -68,6 +68,9 @@ export function practiceView(lab, signal) {
       withheld = class_exam;
       if (key !== drawn) fill(content, page(task, exam, class_score));
       drawn = key;
+      // Below the results of a check, a new hint or the solution could be out of sight.
+      const revealed = { hint: ".hint:last-child", solve: ".solution" }[latest?.action];
+      if (revealed) content.querySelector(revealed)?.scrollIntoView({ block: "nearest" });
     } catch (error) {
       if (error.offline) {
         // The clocks of a class pause while its lab or its server is down.
@@ -191,7 +194,7 @@ function scenarioPage(task, run) {
     task.checked && checks(task.checked),
     task.explanation && h("div.notice.good", h("h3", t("Solved")), explanation(task.explanation)),
     task.solution && (task.challenge ? h("div.notice.solution", explanation(task.solution)) : h("pre.code.solution", task.solution)),
-    task.hints.map((hint, index) => h("div.notice", h("h3", `${t("Hint")} ${index + 1} / ${task.hint_count}`), prose(hint))),
+    task.hints.map((hint, index) => h("div.notice.hint", h("h3", `${t("Hint")} ${index + 1} / ${task.hint_count}`), prose(hint))),
   ];
 }
 
