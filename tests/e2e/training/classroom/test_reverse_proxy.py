@@ -16,7 +16,7 @@ from labtool.provision.host.host_facts import free_port, port_is_free
 from labtool.training.ui import site
 from tests.helpers import pace
 from tests.helpers.checkout import ROOT
-from tests.helpers.e2e.browsers import chromium, click, screenshot, type_command
+from tests.helpers.e2e.browsers import assert_fits, chromium, click, screenshot, type_command
 from tests.helpers.e2e.classes import new_class
 from tests.helpers.e2e.harness import execute, one_creation_at_a_time, press_ctrl_c, until
 
@@ -121,6 +121,64 @@ def test_generated_certificate_has_the_printed_fingerprint(classroom, page, tmp_
         served = ssl.PEM_cert_to_DER_cert(ssl.get_server_certificate(("127.0.0.1", port)))
         assert hashlib.sha256(served).digest().hex(":").upper() in log.read_text()
         use_terminal_and_applications(page, link)
+
+
+@pytest.fixture
+def links(classroom, tmp_path):
+    """The links of a class that is served behind nginx."""
+    backend = free_port()
+    port = free_port({backend})
+    options = ("--listen=127.0.0.1", f"--port={backend}", f"--url=https://labs.{DOMAIN}:{port}")
+    with proxy("nginx", tmp_path, port, backend), serving(classroom, tmp_path / "log", *options):
+        yield classroom.run("links", "--json").data
+
+
+def test_replaced_link_ends_its_terminal_and_opens_an_explanation(classroom, links, page):
+    old = links["students"][0]["link"]
+    with page.expect_websocket() as opened:
+        page.goto(old)
+        click(page, "Practice", "link")
+    assert opened.value.url.startswith(f"wss://labs.{DOMAIN}:")
+    type_command(page, "echo answer-$((6*7))")
+    expect(page.locator(".xterm-rows")).to_contain_text("answer-42")
+    replaced = classroom.run("links", "--replace", classroom.labs[0], "--json").data
+    expect(page.locator("#offline")).to_contain_text("link that your trainer gave you")
+    expect(page.locator(".xterm-rows")).to_contain_text("Disconnected")
+    page.set_viewport_size({"width": 390, "height": 800})
+    assert page.reload().status == 403
+    expect(page.get_by_role("heading")).to_have_text("This link does not work")
+    expect(page.locator("main")).to_contain_text("replaced by a new link")
+    assert_fits(page)
+    screenshot(page, "class-replaced-link")
+    page.goto(replaced["students"][0]["link"])
+    expect(page.locator("#top nav")).to_be_visible()
+
+
+def test_trainers_error_disappears_after_a_later_action_succeeds(links, page):
+    page.on("dialog", lambda dialog: dialog.accept())
+    page.goto(links["trainer"])
+    error, open_lab = page.get_by_role("alert"), page.get_by_role("button", name="Open:")
+
+    def expect_error_until_the_next_action(text):
+        expect(error).to_contain_text(text)
+        with page.context.expect_page() as opened:
+            open_lab.click()
+        expect(opened.value.locator("#top nav")).to_be_visible()
+        opened.value.close()
+        expect(error).to_have_count(0)
+
+    # The server rejects the first request, and the second one starts a command that fails.
+    tasks = page.get_by_label("Lesson or scenario")
+    expect(tasks.locator("option").first).to_be_attached()
+    tasks.evaluate("select => (select.selectedOptions[0].value = 'removed-task')")
+    click(page, "Start task")
+    expect_error_until_the_next_action("removed-task")
+    page.get_by_role("spinbutton").evaluate("input => Object.assign(input, {min: 0, value: 0})")
+    click(page, "Start exam")
+    expect_error_until_the_next_action("--tasks")
+    page.reload()
+    expect(open_lab).to_be_visible()
+    expect(error).to_have_count(0)
 
 
 @pytest.mark.parametrize("name", ["nginx", "caddy"])
