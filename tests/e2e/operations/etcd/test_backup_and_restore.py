@@ -17,6 +17,12 @@ MASTERS = ("m1", "m2", "m3")
 DISK_CHECKS = {"S10"}
 
 
+DROP_PEER_TRAFFIC = (
+    "add table inet lag; add chain inet lag input { type filter hook input priority -10; }; "
+    "add rule inet lag input tcp dport 2380 drop; add rule inet lag input tcp sport 2380 drop"
+)
+
+
 def failed_checks(lab: Lab) -> dict[str, list[str]]:
     """Return the failure messages of `etcd check` by check ID, ignoring disk speed."""
     failures: dict[str, list[str]] = {}
@@ -148,14 +154,14 @@ def test_etcd_recover_uses_a_stopped_member_that_is_ahead_of_the_survivor(ha_lab
         until(lambda: ha_lab.on(name, "pidof", "etcd", code=None).code, 90, "etcd exits")
 
     with ha_lab.at_risk():
-        stop_member("m1")
+        # m1 must keep running, because a member that starts without a quorum serves no client.
+        ha_lab.on("m1", "nft", DROP_PEER_TRAFFIC)
         until(
             lambda: not ha_lab.etcdctl("m2", "put", "late", "kept", code=None).code, 30, "a write"
         )
         stop_member("m2")
         stop_member("m3")
-        ha_lab.script("m1", f"mv {stopped_dir}/etcd.yaml {manifest}")
-        until(lambda: not ha_lab.etcdctl("m1", "endpoint", "status", code=None).code, 90, "m1 runs")
+        ha_lab.on("m1", "nft", "delete table inet lag")
         assert "the data of m1" not in etcd(ha_lab, "recover", "--yes").err
         assert ha_lab.etcdctl("m1", "get", "late", "--print-value-only").out == "kept\n"
         ha_lab.etcdctl("m1", "del", "late")
