@@ -230,7 +230,7 @@ def _verify(topology: Topology, console: Console, snapshot_file: str) -> None:
 
     Raises:
         KeyboardInterrupt: includes the next step, because repeating the upgrade would do nothing.
-        LabtoolError: a check failed. `verify` has already printed the details.
+        LabtoolError: the verdict is not healthy. `verify` has already printed the details.
     """
     summary = f"the upgrade is complete; pre-upgrade etcd snapshot: {snapshot_file}"
     try:
@@ -239,7 +239,7 @@ def _verify(topology: Topology, console: Console, snapshot_file: str) -> None:
         raise KeyboardInterrupt(f"{summary}\nnext: labtool verify {topology.name}") from error
     if not passed:
         raise LabtoolError(
-            f"lab {topology.name} now runs {topology.versions.kubernetes}, but some checks failed",
+            f"lab {topology.name} now runs {topology.versions.kubernetes}, but is not healthy",
             cause=summary,
             next_step=f"fix it, then: labtool verify {topology.name}",
         )

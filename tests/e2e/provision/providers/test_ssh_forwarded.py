@@ -101,10 +101,10 @@ def root(lab, tmp_path_factory):
 
 
 def test_status_reports_every_component_on_a_port_forwarded_host(lab):
-    status = lab.run("status", "--json").data
+    status = lab.run("status", "--json", code=None).data
     assert [node["kubernetes"] for node in status["nodes"]] == ["Ready"]
     # The readiness of a static pod can lag behind `create`.
-    until(lambda: not lab.run("status", "--json").data["causes"], 120, "status reports no cause")
+    until(lambda: not lab.run("status", code=None).code, 120, "the lab is healthy")
 
 
 def test_etcd_status_reports_the_leader_on_a_port_forwarded_host(lab):

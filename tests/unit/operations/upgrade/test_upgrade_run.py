@@ -186,7 +186,7 @@ def test_interrupted_upgrade_resumes_without_repeating_steps(world: World, index
 def test_failed_final_upgrade_checks_do_not_leave_the_upgrade_unfinished(world: World) -> None:
     """An unfinished upgrade would block the commands that repair the lab."""
     world.checks_pass = False
-    with pytest.raises(LabtoolError, match="some checks failed") as error:
+    with pytest.raises(LabtoolError, match="is not healthy") as error:
         world.upgrade()
     assert "/there/before.db" in error.value.cause
     assert error.value.next_step.endswith(f"labtool verify {world.topology.name}")
