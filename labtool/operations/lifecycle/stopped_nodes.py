@@ -31,4 +31,7 @@ def start_stopped_nodes(
         existing = tuple(n for n in with_pending.nodes if states[n.name] != "missing")
         provider.prepare(replace(with_pending, nodes=existing), console)
     restarted = power.power_on(with_pending, stopped, provider, console)
-    return len(stopped), replace(restarted, nodes=restarted.nodes & saved_names)
+    started = restarted.nodes & saved_names
+    # The pods of a paused node continue, so a wait for their restart would never end.
+    booted = frozenset(name for name in started if states[name] != "paused")
+    return len(stopped), replace(restarted, nodes=booted or started, pods=bool(booted))
