@@ -90,8 +90,8 @@ def _read_files(
 ) -> dict[str, dict[str, Any]]:
     files = {}
     for path in paths:
-        # Environment files of units hold proxy credentials, and CNI kubeconfigs hold tokens.
-        if path.name.endswith(("proxy.env", "kubeconfig")):
+        # These hold a proxy's login, a CNI plugin's token, and registries' logins.
+        if path.name.endswith(("proxy.env", "kubeconfig", "credentials.toml")):
             continue
         with contextlib.suppress(OSError):
             stat = path.stat()

@@ -9,6 +9,7 @@ import pytest
 from labtool.errors import SpecError
 from labtool.model import render
 from labtool.model.spec import lab_yaml, settings
+from labtool.node_scripts import files
 from labtool.node_scripts.config_redaction import redact_file
 from labtool.provision.ansible import inventory
 from tests.helpers.plans import plan
@@ -64,6 +65,13 @@ def test_logins_do_not_leave_a_node_in_a_diagnosis(rendered, file):
     encoded = base64.b64encode(b"own:hunter2").decode()
     assert encoded in rendered(*file)
     assert encoded not in redact_file(file[1], rendered(*file))
+
+
+def test_diagnosis_does_not_take_containerds_logins_for_an_added_drop_in(rendered, tmp_path):
+    logins, own = tmp_path / CONTAINERD[1].rpartition("/")[2], tmp_path / "own.toml"
+    logins.write_text(rendered(*CONTAINERD))
+    own.write_text("version = 3")
+    assert list(files._read_files([logins, own])) == [str(own)]
 
 
 def test_login_for_a_plain_http_mirror_requires_plain_http(login):
