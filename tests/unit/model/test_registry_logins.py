@@ -8,6 +8,7 @@ import pytest
 
 from labtool.errors import SpecError
 from labtool.model import render
+from labtool.model.plan.planning import with_addons
 from labtool.model.spec import lab_yaml, settings
 from labtool.node_scripts import files
 from labtool.node_scripts.config_redaction import redact_file
@@ -82,3 +83,17 @@ def test_login_for_a_plain_http_mirror_requires_plain_http(login):
     with pytest.raises(SpecError, match=r"credentials of own\.test unencrypted"):
         build(**login("own"))
     assert build(**login("own"), plain_http=True).registries["own.test"].credentials
+
+
+@pytest.mark.parametrize("has_login", [True, False])
+def test_mirror_changes_containerds_configuration_only_with_a_login(tmp_path, login, has_login):
+    """A change restarts containerd, and the registry add-on and preloaded images are mirrors."""
+    entry = {"mirrors": ["https://own.test"], **(login("hub") if has_login else {})}
+    topology = plan("1-node", registries={"docker.io": entry}, images=["a.test/app:1"])
+    topology = with_addons(topology, ["registry"])
+    context = {
+        "lab": inventory.lab_variable(topology, tmp_path),
+        "containerd_restrict_oom_score_adj": True,
+    }
+    config = tomllib.loads(render.render_file("containerd", "/etc/containerd/config.toml", context))
+    assert config.get("imports") == (["/etc/containerd/conf.d/*.toml"] if has_login else None)
