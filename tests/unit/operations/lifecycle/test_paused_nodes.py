@@ -12,6 +12,8 @@ from tests.helpers.plans import plan
 
 
 class StartingProvider(FakeProvider):
+    """A provider that reports which nodes it has started."""
+
     def start(self, _topology, nodes):
         return Restarted.now(node.name for node in nodes)
 
