@@ -192,10 +192,13 @@ def _isolated_home(
 
 def _connect_except_to_docker(self: socket.socket, address: Any) -> None:
     """Hide the host's daemon, so that a unit test has the same result with and without one."""
-    if f"unix://{address}" in endpoint.SYSTEM_URLS:
+    try:
+        if f"unix://{address}" in endpoint.SYSTEM_URLS:
+            raise FileNotFoundError(errno.ENOENT, os.strerror(errno.ENOENT))  # noqa: TRY301
+        socket.SocketType.connect(self, address)
+    except FileNotFoundError:
         self.close()  # the Docker SDK would leave it to the garbage collector, which warns
-        raise FileNotFoundError(errno.ENOENT, os.strerror(errno.ENOENT))
-    socket.SocketType.connect(self, address)
+        raise
 
 
 @pytest.fixture

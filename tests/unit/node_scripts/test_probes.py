@@ -121,6 +121,7 @@ def test_reservations_are_stale_if_their_sandbox_is_gone(tmp_path, monkeypatch, 
 def test_tunnel_test_connects_only_to_the_gateways_on_the_tunnel_device(monkeypatch):
     routes = [{"gateway": "127.0.0.1", "dev": "flannel.1"}, {"gateway": "127.0.0.2", "dev": "eth0"}]
     routes.append({"dev": "flannel.1"})
+    routes = [route | {"dst": f"10.244.{number}.0/24"} for number, route in enumerate(routes)]
     monkeypatch.setattr(
         network, "command_output", lambda *argv, **_: json.dumps(routes) if "route" in argv else ""
     )
