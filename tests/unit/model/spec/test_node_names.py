@@ -192,7 +192,7 @@ def test_other_fields_reject_unknown_and_repeated_nodes() -> None:
 
 def test_ssh_trusts_the_custom_names(tmp_path: Path) -> None:
     variable = inventory.lab_variable(added(named()), tmp_path)
-    node = {"name": "node01", "machine": "lab-node01", "address": "172.30.0.31", "addresses": []}
+    node = {"name": "node01", "role": "worker", "addresses": ["172.30.0.31"]}
     files = user_access.ssh_files(pki.Store(tmp_path, "ecdsa"), variable, node)
     known_hosts = next(file.content for file in files if file.path.endswith("known_hosts"))
     assert {b"controlplane", b"node01", b"node02"} <= set(known_hosts.split()[1].split(b","))
