@@ -11,7 +11,7 @@ EXIT_NO_VERDICT = 4
 
 
 class Verdict(StrEnum):
-    """What a command found, the worst first. The values appear in JSON, as `health`."""
+    """The result of a command, the worst first. The values appear in JSON, as `health`."""
 
     FAILED = "failed"  # the API, a check or an object does not work
     DEGRADED = "degraded"  # they work, but there is a fault, or a problem that will cause an outage

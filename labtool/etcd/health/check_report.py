@@ -88,7 +88,7 @@ class Report:
 
     @property
     def gaps(self) -> list[str]:
-        """What the selected checks could not examine. Each prevents a healthy verdict."""
+        """The things that the selected checks could not examine."""
         if not self.observed:
             return ["etcd could not be observed; its state is unknown"]
         is_audit = any(result.check in AUDIT for result in self.results)

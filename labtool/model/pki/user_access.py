@@ -87,7 +87,7 @@ def _host_key_files(
 def _principals(lab: dict[str, Any], node: dict[str, Any]) -> list[bytes]:
     """Return the names and addresses under which other nodes reach a node."""
     names = {node["name"], f"{lab['name']}-{node['name']}", "localhost", *node["addresses"]}
-    if node["role"] == "lb":  # two load balancers share a virtual IP
+    if node["role"] == "load_balancer":  # two load balancers share a virtual IP
         names.add(str(urlsplit(f"//{lab['endpoint']}").hostname))
     return sorted(name.encode() for name in names)
 

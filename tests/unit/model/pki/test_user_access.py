@@ -3,6 +3,7 @@
 import subprocess
 
 from labtool.model import pki
+from labtool.model.plan.component_types import Role
 from labtool.provision.ansible import inventory
 from tests.helpers.plans import plan
 
@@ -66,3 +67,9 @@ def test_lab_from_an_earlier_release_keeps_its_host_key(tmp_path):
     added_node = files(tmp_path, "w1")
     assert added_node[HOST_KEY].content == (tmp_path / "ssh/host_key").read_bytes()
     assert added_node[KNOWN_HOSTS].content.endswith(added_node[f"{HOST_KEY}.pub"].content)
+
+
+def test_host_certificate_of_a_load_balancer_names_the_virtual_ip():
+    lab = {"name": "lab", "endpoint": "172.30.0.5:6443"}
+    node = {"name": "lb1", "role": Role.LOAD_BALANCER.value, "addresses": ["172.30.0.6"]}
+    assert b"172.30.0.5" in user_access._principals(lab, node)
