@@ -3,6 +3,7 @@
 import subprocess
 
 from labtool.model import pki
+from labtool.model.pki import user_access
 from labtool.model.plan.component_types import Role
 from labtool.provision.ansible import inventory
 from tests.helpers.plans import plan
