@@ -58,9 +58,10 @@ def diagnose(
     # Additions decide neither the causes nor their order, but may be a cause's best suspects.
     for e in (e for e in explanations if e.fit is Fit.OWN_ADDITION):
         e.fits = {f: Fit.OWN_CHANGE if fit is e.fit else fit for f, fit in e.fits.items()}
+    scripts: repairs.Scripts = {}
     if explanations:
         _suspect_other_changes(explanations[0], _unused(all_findings, explanations))
-        repairs.attach(topology, observation, explanations, logins or {})
+        scripts = repairs.attach(topology, observation, explanations, logins or {})
 
     unused = _unused(all_findings, explanations)
     # Twins are the same finding on several nodes. Once a cause names them, they need no note.
@@ -73,7 +74,7 @@ def diagnose(
     if not has_passed:
         causes = quorum_loss.put_first(topology, observation, causes)
     notes = (*_caveats(topology, observation, causes), *_notes(topology, observation, unused))
-    return Diagnosis(repairs.without_repeated_scripts(causes), notes)
+    return Diagnosis(repairs.without_repeated_scripts(causes, scripts), notes)
 
 
 def _caveats(topology: Topology, observation: Observation, causes: Sequence[Cause]) -> list[Note]:

@@ -22,6 +22,9 @@ from labtool.diagnosis.root_cause.attribution import Explanation, Fit
 from labtool.diagnosis.root_cause.model import Cause, Repair, Setting
 from labtool.model.plan.topology import Topology
 
+# The effects of each script.
+Scripts = dict[str, set[Effect]]
+
 _REJECTED_POD = "Error creating: "
 _MAX_SHOWN, _MAX_REPAIRS = 160, 10
 
@@ -31,11 +34,12 @@ def attach(
     observation: Observation,
     explanations: Sequence[Explanation],
     logins: script.Logins,
-) -> None:
+) -> Scripts:
     """Give each explanation its repair. Those with the same finding on other nodes share one."""
     views = {view.name: view for view in node_views(topology, observation)}
     findings = rules.find(topology, observation)
     shared: dict[object, Repair | None] = {}
+    scripts: Scripts = {}
     for explanation in (e for e in explanations if views):
         if not (best := explanation.finding):
             continue
@@ -44,8 +48,12 @@ def attach(
             shared[key] = Repair(notes=("repair the causes above first",))
         elif key not in shared:
             context = Context(views, findings, " ".join(q.text for q in explanation.errors))
-            shared[key] = _repair(context, explanation, explanations, logins)
+            repair, effects = _repair(context, explanation, explanations, logins)
+            shared[key] = repair
+            if repair and repair.script:
+                scripts[repair.script] = {*effects}
         explanation.repair = shared[key]
+    return scripts
 
 
 def _repair(
@@ -53,8 +61,8 @@ def _repair(
     explanation: Explanation,
     explanations: Sequence[Explanation],
     logins: script.Logins,
-) -> Repair | None:
-    """Return a repair, or why there is none. None means that the next step says it all."""
+) -> tuple[Repair | None, Sequence[Effect]]:
+    """Return a repair and its effects, or why there is none. None leaves that to the next step."""
     views = list(context.views.values())
     topology = views[0].topology
     wrong: tuple[Setting, ...] = ()
@@ -66,7 +74,7 @@ def _repair(
         repaired = {*findings, explanation.finding}
         remaining = [finding for finding in context.findings if finding not in repaired]
         if reason := guard.objection(proposal, situation.observed(views, remaining)):
-            return Repair(wrong, notes=(reason,))
+            return Repair(wrong, notes=(reason,)), ()
         others = [other for other in explanations if other.finding not in repaired]
         tests = list(checks.final_tests(context, explanation, findings, others))
         steps = script.steps(context.views, planned, tests if planned.stages[-1].has_quorum else [])
@@ -79,26 +87,21 @@ def _repair(
             and (best.advice or catalog.entries()[best.id].decision)
         ):
             reason = catalog.decision(best)
-        return Repair(wrong or _suspects(context, explanation), notes=(reason,)) if reason else None
+        wrong = wrong or _suspects(context, explanation)
+        return Repair(wrong, notes=(reason,)) if reason else None, ()
     confirm = f"labtool {'verify' if topology.is_lab else 'status'} {topology.selector}"
-    return Repair(wrong, steps, script.render(topology, logins, steps), confirm, planned.notes)
+    text = script.render(topology, logins, steps)
+    return Repair(wrong, steps, text, confirm, planned.notes), planned.effects
 
 
-def without_repeated_scripts(causes: Sequence[Cause]) -> tuple[Cause, ...]:
-    """Show a repair only with the first of the causes that share it."""
-    result, shown = [], set[tuple[str, str]]()
+def without_repeated_scripts(causes: Sequence[Cause], scripts: Scripts) -> tuple[Cause, ...]:
+    """Omit a repair if those of earlier causes already have all of its effects."""
+    result, shown = [], set[Effect]()
+    covered = Repair(notes=("the repair above also covers this",))
     for cause in causes:
-        steps = cause.repair.steps if cause.repair else ()
-        lines = {
-            (step.node, line)
-            for step in steps
-            for line in step.commands
-            if not line.startswith("until ")
-        }
-        is_repeated = lines and lines <= shown
-        covered = Repair(notes=("the repair above also covers this",))
-        result.append(replace(cause, repair=covered) if is_repeated else cause)
-        shown |= lines
+        effects = scripts.get(cause.repair.script if cause.repair else "", set())
+        result.append(replace(cause, repair=covered) if effects and effects <= shown else cause)
+        shown |= effects
     return tuple(result)
 
 

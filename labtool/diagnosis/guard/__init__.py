@@ -1,6 +1,7 @@
 """Accepts or rejects a whole plan. It allows the effects that are known to be safe, and no others.
 
 situation.py  what it needs to know about the cluster
+restarts.py   which components a restart would harm
 rules.py      the rules about targets, keys, operations in progress and the quorum
 edits.py      those about the text of a changed file or field
 workloads.py  those about the user's own objects

@@ -97,15 +97,17 @@ def opens_only_failed_flows(proposal: Proposal, _situation: Situation) -> Iterat
 
 
 def restarts_only_what_starts(proposal: Proposal, situation: Situation) -> Iterator[str]:
-    """Leave a component running if another defect would keep it from starting again."""
-    for effect in (effect for effect in proposal.effects if effect.target is Target.COMPONENT):
-        if defect := situation.cannot_restart.get((effect.node, effect.name)):
-            yield f"{effect.name} might not start again, so first check this: {defect}"
+    """Leave a component running if it might not start again, or its start would undo some work."""
+    for effect in proposal.effects:
+        if harm := situation.cannot_restart.get((effect.node, effect.name)):
+            yield harm
 
 
 def keeps_members(proposal: Proposal, situation: Situation) -> Iterator[str]:
-    """Let no member start with a flag that makes it a cluster of its own."""
+    """Let no member start as a cluster of its own, or while someone may be copying its data."""
     for effect in proposal.effects:
+        if effect.target is Target.STATE and (effect.node, effect.name) in situation.etcd_processes:
+            yield "someone suspended etcd, as for a copy of its data; continue it when that is done"
         may_start = effect.node not in situation.running or effect.name == ETCD
         if effect.node in situation.forced and effect.verb is not Verb.SEND and may_start:
             yield f"etcd on {effect.node} would start with --force-new-cluster; remove that first"

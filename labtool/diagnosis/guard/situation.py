@@ -8,17 +8,13 @@ from dataclasses import dataclass, field
 
 from labtool.diagnosis.facts import etcd_clusters
 from labtool.diagnosis.facts.model import API, ETCD
-from labtool.diagnosis.findings.model import Finding, Weight
+from labtool.diagnosis.findings.model import Finding
 from labtool.diagnosis.findings.node_view import NodeView
 from labtool.diagnosis.findings.rules import operations
+from labtool.diagnosis.guard import restarts
 from labtool.model.plan.components import CONTROL_PLANE
 
 _MAX_SKEW_SECONDS = 600
-_NEEDED_AT_START = {
-    *("input-missing", "input-not-mounted", "volume-type", "file-missing", "file-invalid"),
-    *("kubelet-flag-rejected", "static-pod-path"),
-    *("certificate-unusable", "certificate-expired", "kubeconfig-unusable", "kubeconfig-server"),
-}
 _FORCED = re.compile(r"""(?i)force.new.cluster(?![=: "']+false)""")
 _IMAGE = re.compile(r"(?m)^[ -]*image: *\S*/(kube|etcd)[\w-]*:(\S+)")
 
@@ -37,7 +33,9 @@ class Situation:
         drained: the nodes that are cordoned; `unregistered` are those without a Node object.
         foreign: the nodes that have another CA than the rest, as after joining another cluster.
         forced: the nodes whose etcd has --force-new-cluster; `running` are those on which it runs.
-        cannot_restart: why a running component might not start again, by its node and name.
+        etcd_processes: the node and the process ID of each member.
+        cannot_restart: the harm that a restart would do, by node and component, or by "" and a
+            workload's `KIND/NAMESPACE/NAME`.
         parked: where someone moved a static pod's manifest, by its node and path.
         tags: the image tags in the manifests, for `kube` and `etcd`.
         is_lab: whether the cluster serves no real clients.
@@ -55,6 +53,7 @@ class Situation:
     foreign: frozenset[str] = frozenset()
     forced: frozenset[str] = frozenset()
     running: frozenset[str] = frozenset()
+    etcd_processes: frozenset[tuple[str, str]] = frozenset()
     cannot_restart: Mapping[tuple[str, str], str] = field(default_factory=dict)
     parked: Mapping[tuple[str, str], str] = field(default_factory=dict)
     tags: frozenset[tuple[str, str]] = frozenset()
@@ -95,13 +94,10 @@ def observed(views: Sequence[NodeView], findings: Sequence[Finding]) -> Situatio
         foreign=nodes_with("ca-differs"),
         forced=frozenset(view.name for view in views if _forces_new_cluster(view)),
         running=frozenset(view.name for view in views if view.facts.process(ETCD)),
-        cannot_restart={
-            (part.node, part.component): finding.what
-            for finding in findings
-            for part in finding.parts
-            if _matters_at_start(finding)
-            if (facts := observation.nodes.get(part.node)) and facts.process(part.component)
-        },
+        etcd_processes=frozenset(
+            (view.name, process["pid"]) for view in views if (process := view.facts.process(ETCD))
+        ),
+        cannot_restart=dict(restarts.harms(views, findings)),
         parked={
             (view.name, path): min(copies)
             for view in views
@@ -110,15 +106,6 @@ def observed(views: Sequence[NodeView], findings: Sequence[Finding]) -> Situatio
         },
         tags=frozenset(image_tags("\n".join(manifests))),
     )
-
-
-def _matters_at_start(finding: Finding) -> bool:
-    """Return whether a restart would meet a defect, or load an edit that has never been tried."""
-    if finding.id.startswith("binary-"):
-        return True
-    if finding.weight is Weight.CHANGE:
-        return finding.is_note and not finding.loaded
-    return finding.id in _NEEDED_AT_START or not finding.loaded
 
 
 def _forces_new_cluster(view: NodeView) -> bool:

@@ -7,9 +7,7 @@ import re
 
 from cryptography.hazmat.primitives.asymmetric import rsa
 
-from labtool.diagnosis.facts.model import (
-    API,
-)
+from labtool.diagnosis.facts.model import API, ETCD
 from labtool.diagnosis.facts.parts import address_of
 from labtool.diagnosis.findings.node_view import NodeView
 from labtool.diagnosis.findings.rules.credentials import chain_of
@@ -60,23 +58,38 @@ def for_credentials(view: NodeView) -> str:
 def _further_names(view: NodeView) -> set[str]:
     """Return the names for a new API server certificate that the configuration may lack.
 
-    Those are the names that were added by hand, and the address of a changed Service CIDR.
+    Those are the names that were added by hand, and the address of a changed Service CIDR. If the
+    certificate is lost, the other API servers show which names were added.
     """
-    chain = chain_of(view, f"{view.certificates_dir}/apiserver.crt")
-    names = x509_info.names(chain[0]) if chain else set()
+    names = _names(view, "apiserver")
+    of_peers = [
+        own - {p.name, p.node.address} for p in view.peers if (own := _names(p, "apiserver"))
+    ]
+    if of_peers and not names:
+        names = set.intersection(*of_peers)
     own = {view.name, view.node.address, view.topology.api_service_address, "kubernetes"}
     added = {name for name in names - own if not name.startswith("kubernetes.default")}
     return added | ({view.topology.api_service_address} - names)
 
 
 def _etcd_names(view: NodeView, configured: Json) -> Json:
-    """Return the names for etcd's new certificates, with those that were added by hand."""
+    """Return the names for etcd's new certificates: those that they had, or that it advertises."""
     names = {}
     others = {name for peer in view.peers for name in (peer.name, peer.node.address)}
-    for field, file in (("serverCertSANs", "server"), ("peerCertSANs", "peer")):
-        for leaf in chain_of(view, f"{view.certificates_dir}/etcd/{file}.crt")[:1]:
-            names[field] = sorted({*configured.get(field, ()), *x509_info.names(leaf) - others})
+    for file, flag in (
+        ("server", "advertise-client-urls"),
+        ("peer", "initial-advertise-peer-urls"),
+    ):
+        field, urls = f"{file}CertSANs", view.flags(ETCD).get(flag, "")
+        hosts = {host.strip("[]") for host in re.findall(r"//(\[.*?\]|[^:,/]+)", urls)}
+        if own := (_names(view, f"etcd/{file}") | hosts) - others:
+            names[field] = sorted({*configured.get(field, ()), *own})
     return names
+
+
+def _names(view: NodeView, certificate: str) -> set[str]:
+    chain = chain_of(view, f"{view.certificates_dir}/{certificate}.crt")
+    return x509_info.names(chain[0]) if chain else set()
 
 
 def _observed(view: NodeView) -> Json:

@@ -38,7 +38,7 @@ def start_unit(_context: Context, view: NodeView, finding: Finding) -> Iterator[
 def resume(_context: Context, _view: NodeView, finding: Finding) -> Iterator[Item]:
     """Continue a stopped process."""
     yield SetState(finding.node, State.PROCESS, finding.actual, "STOP", "CONT")
-    yield "Someone may have stopped it on purpose, as for a copy of its data, so check that first."
+    yield "Someone may have stopped it on purpose, so check that first."
 
 
 def restart_static_pod(_context: Context, view: NodeView, finding: Finding) -> Iterator[Item]:

@@ -171,10 +171,12 @@ def _release_addresses(action: actions.ReleaseAddresses, _view: NodeView) -> Com
 
 @commands.register
 def _issue(action: actions.Issue, view: NodeView) -> Commands:
-    # A phase of `init` keeps a file that exists.
-    removal = [command("rm", "-df", *action.paths)] if action.phase[0] == "init" else []
     checks = [*_as_observed(view, action.paths[0]), *kubeadm_checks(action.config)]
-    return Commands([*removal, kubeadm(*action.phase)], checks, replaces=action.paths)
+    if action.phase[0] != "init":  # a renewal writes in place, also through a symbolic link
+        return Commands([kubeadm(*action.phase)], checks, edits=action.paths)
+    # A phase of `init` keeps a file that exists.
+    removal = command("rm", "-df", *action.paths)
+    return Commands([removal, kubeadm(*action.phase)], checks, replaces=action.paths)
 
 
 @commands.register

@@ -224,3 +224,31 @@ def test_other_listener_of_a_load_balancer_is_left_alone(fault):
     facts["balancer"].append("bind 203.0.113.5:6443")
     facts["tls_listeners" if "tls" in fault else "proxy_protocol"].append("203.0.113.5:6443")
     assert outcome(recording)[0] == ""
+
+
+def test_flannel_is_not_restarted_if_it_would_overwrite_a_chained_plugin():
+    recording = load("kubeadm-flannel-mac-changed")
+    assert "kube-flannel" in outcome(recording)[0]
+    for facts in recording.observation["nodes"].values():
+        file = facts["files"]["/etc/cni/net.d/10-flannel.conflist"]
+        configuration = json.loads(file["text"])
+        configuration["plugins"].append({"type": "bandwidth"})
+        file["text"] = json.dumps(configuration)
+    assert outcome(recording)[0] == ""
+
+
+@pytest.mark.parametrize("spec", [{"paused": True}, {"updateStrategy": {"type": "OnDelete"}}])
+def test_rollout_that_someone_controls_by_hand_is_left_alone(spec):
+    recording = load("kubeadm-proxy-shared-hostname")
+    assert "rollout restart" in outcome(recording)[0]
+    entry = {"version": "1", "age": 1e6, "content": {"spec": spec}}
+    contents = {"daemonset": {"daemonset/kube-system/kube-proxy": entry}}
+    recording.observation["api"]["contents"] = contents
+    assert outcome(recording)[0] == ""
+
+
+@pytest.mark.parametrize("name", [ETCD, "kube-scheduler"])
+def test_suspended_process_is_continued_unless_it_is_etcd(name):
+    recording = load()
+    recording.observation["nodes"]["m3"]["components"][name]["process"]["frozen"] = True
+    assert ("kill -CONT" in outcome(recording)[0]) == (name != ETCD)

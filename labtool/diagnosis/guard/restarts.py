@@ -1,0 +1,86 @@
+"""Finds the components and workloads that a restart would harm."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+
+from labtool.diagnosis.findings.model import Finding, Weight
+from labtool.diagnosis.findings.node_view import NodeView
+from labtool.diagnosis.findings.rules.cni_config import is_own
+from labtool.diagnosis.plans.planners.objects import workload_of
+from labtool.model import Json
+
+_Harms = Iterator[tuple[tuple[str, str], str]]
+
+_NEEDED_AT_START = {
+    *("input-missing", "input-not-mounted", "volume-type", "file-missing", "file-invalid"),
+    *("kubelet-flag-rejected", "static-pod-path"),
+    *("certificate-unusable", "certificate-expired", "kubeconfig-unusable", "kubeconfig-server"),
+}
+_CNI_SETTING = re.compile(r'"type"\s*:\s*"[^"]*"|"\w+"\s*:')
+_DEFAULT_PLUGINS = {
+    "flannel",
+    "portmap",
+    "calico",
+    "calico-ipam",
+    "host-local",
+    "k8s",
+    "cilium-cni",
+}
+
+
+def harms(views: Sequence[NodeView], findings: Sequence[Finding]) -> _Harms:
+    """Yield each harm with its node and component, or with "" and its workload."""
+    observation = views[0].observation
+    lists = (observation.api and observation.api.contents) or {}
+    contents = {name: obj["content"] for own in lists.values() for name, obj in own.items()}
+    yield from _held_rollouts(contents)
+    yield from _edited_cni_files(views, contents)
+    for finding in filter(_matters_at_start, findings):
+        for part in finding.parts:
+            if (facts := observation.nodes.get(part.node)) and facts.process(part.component):
+                harm = (
+                    f"{part.component} might not start again, so first check this: {finding.what}"
+                )
+                yield (part.node, part.component), harm
+
+
+def _matters_at_start(finding: Finding) -> bool:
+    """Return whether a restart would meet a defect, or load an edit that has never been tried."""
+    if finding.id.startswith("binary-"):
+        return True
+    if finding.weight is Weight.CHANGE:
+        return finding.is_note and not finding.loaded
+    return finding.id in _NEEDED_AT_START or not finding.loaded
+
+
+def _held_rollouts(contents: dict[str, Json]) -> _Harms:
+    for name, content in contents.items():
+        spec = content.get("spec") or {}
+        if spec.get("paused") or spec.get("updateStrategy", {}).get("type") == "OnDelete":
+            yield ("", name), f"someone controls the rollout of {name} by hand, so do that yourself"
+
+
+def _edited_cni_files(views: Sequence[NodeView], contents: dict[str, Json]) -> _Harms:
+    """Yield the nodes with edits that a new pod of the CNI plugin would overwrite."""
+    texts = (text for content in contents.values() for text in content.get("data", {}).values())
+    template = " ".join(text for text in texts if "cniVersion" in text)
+    known = _cni_settings(template) or {f'"type":"{name}"' for name in _DEFAULT_PLUGINS}
+    for view in views:
+        plugin = view.topology.pod_network
+        for path in view.facts.files or ():
+            if not (path.startswith("/etc/cni/net.d/") and is_own(view, path)):
+                continue
+            added = _cni_settings(view.facts.text(path)) - known
+            if any(template or setting.startswith('"type"') for setting in added):
+                harm = (
+                    f"{plugin} would overwrite your edits of {path}, so add them to its ConfigMap"
+                )
+                yield (view.name, plugin), harm
+                yield ("", workload_of(view, plugin)), harm
+
+
+def _cni_settings(text: str) -> set[str]:
+    """Return the keys and the plugins in a CNI configuration, which may be an invalid one."""
+    return {"".join(setting.split()) for setting in _CNI_SETTING.findall(text)}
