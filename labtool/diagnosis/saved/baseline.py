@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+import os
 from pathlib import Path
 
-from labtool.console import escaped
+from labtool.console import escaped, shell_word
 from labtool.diagnosis import examine
 from labtool.diagnosis.facts.observation import Baseline, Observation
 from labtool.diagnosis.root_cause import health
@@ -17,8 +18,14 @@ def read(path: Path) -> Baseline:
     """Return the baseline in a file of `status --save`.
 
     Raises:
-        UsageError: the file is invalid, or the cluster was not healthy.
+        UsageError: the file is missing or invalid, or the cluster was not healthy.
     """
+    if not os.path.lexists(path):
+        raise UsageError(
+            f"cannot use {path} as a baseline: it does not exist",
+            next_step="run this command without --baseline; to create the file when the cluster is "
+            f"healthy, use labtool status --save {shell_word(str(path))}",
+        )
     saved = storage.read(path)
     with storage.interpreting(path):
         diagnosis = examine.replay(saved)

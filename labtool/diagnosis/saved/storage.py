@@ -53,7 +53,10 @@ def read(path: Path) -> Inspection:
         try:
             return parse(json_file.read(path))
         except OSError as error:
-            raise UsageError(f"cannot read {path}: {error.strerror}") from error
+            raise UsageError(
+                f"cannot read {path}: {error.strerror}",
+                next_step="check the path, or save an observation with labtool status --save FILE",
+            ) from error
         except NewerFormatError:
             raise
         except (ValueError, LabtoolError) as error:

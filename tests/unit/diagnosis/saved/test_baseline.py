@@ -246,6 +246,12 @@ def test_status_compares_two_files_and_rejects_a_wrong_baseline(tmp_path, capsys
     assert (code, "was not healthy" in out + err) == (2, True)
 
 
+@pytest.mark.parametrize("option", ["--baseline", "--from"])
+def test_a_missing_file_is_reported_with_the_command_that_saves_one(option, tmp_path, capsys):
+    assert cli.run(["status", option, str(tmp_path / "missing.json")]) == 2
+    assert "labtool status --save" in " ".join(capsys.readouterr().err.split())
+
+
 def test_a_cluster_with_new_cas_or_without_running_nodes_is_the_same():
     _, before = load("kubeadm-flannel-uninstalled-config-left")
     assert baseline.is_same_cluster(before, load("kubeadm-new-ca-kubelets-left")[1])
