@@ -1,27 +1,33 @@
 """Measures the CPU time and peak memory of a diagnosis for clusters of several sizes.
 
     python bench/cluster_size.py [NODES ...]
+    python bench/cluster_size.py --lab LAB
 
 It copies the worker of recorded kubeadm clusters, with its Node, pods, routes and faults. It
 measures labtool's own work: building requests, parsing facts, and the analysis. SSH, discovery and
-the probes on the nodes are not included.
+the probes on the nodes are not included. With --lab, it instead measures how long it takes to
+observe an existing lab, and the size of the observation.
 """
 
 from __future__ import annotations
 
+import argparse
+import gc
 import json
 import re
 import sys
 import time
 import tracemalloc
+from dataclasses import asdict
 from functools import partial
 from pathlib import Path
 from typing import Any
 
 sys.path.append(str(Path(__file__).resolve().parents[1]))
-from labtool.diagnosis import diagnose
+from labtool.cli.commands import _labs
+from labtool.diagnosis import diagnose, examine
 from labtool.diagnosis.facts import probe_request, second_look
-from labtool.diagnosis.facts.observation import Observation
+from labtool.diagnosis.facts.observation import Observation, with_baseline
 from labtool.diagnosis.root_cause import follow_up
 from labtool.node_scripts.network import compact_routes
 from tests.helpers.recordings import DIRECTORY, SUFFIX, Recording
@@ -102,7 +108,37 @@ def measure(fault: str, size: int) -> str:
     return f"{fault:28} {size:4} nodes {min(seconds):6.2f} s {peak:6.1f} MiB  causes: {causes}"
 
 
+def measure_lab(name: str) -> str:
+    """Observe and diagnose a lab once, as `status` does."""
+    topology, provider = _labs.find(name)
+    started, cpu_started = time.monotonic(), time.process_time()
+    observation, _ = examine.observe(topology, provider)
+    seconds, cpu = time.monotonic() - started, time.process_time() - cpu_started
+    causes = diagnose.diagnose(topology, observation).causes
+    facts = asdict(with_baseline(observation, None))
+    sizes = [len(json.dumps(node)) for node in facts["nodes"].values()]
+    return (
+        f"{len(sizes)} of {len(topology.nodes)} nodes observed in {seconds:.1f} s, with {cpu:.1f} "
+        f"CPU seconds here; {len(json.dumps(facts)) // 1024} KiB, the largest node "
+        f"{max(sizes, default=0) // 1024} KiB; load {observation.load:.1f}; causes: {len(causes)}"
+    )
+
+
+def main() -> None:
+    """Measure a lab, or each fault at each size."""
+    parser = argparse.ArgumentParser(description=(__doc__ or "").partition("\n")[0])
+    parser.add_argument("sizes", nargs="*", type=int, default=[10, 100, 1000], metavar="NODES")
+    parser.add_argument("--lab", help="measure the collection on this running lab")
+    options = parser.parse_args()
+    gc.set_threshold(50_000)  # as the command line does
+    if options.lab:
+        for _ in range(RUNS):
+            print(measure_lab(options.lab), flush=True)
+        return
+    for fault in FAULTS:
+        for size in options.sizes:
+            print(measure(fault, size), flush=True)
+
+
 if __name__ == "__main__":
-    for recorded in FAULTS:
-        for count in map(int, sys.argv[1:] or ("10", "100", "1000")):
-            print(measure(recorded, count), flush=True)
+    main()

@@ -31,6 +31,9 @@ _A_RECORD, _MAX_RULES = 1, 50
 # Every node tests its own end, so testing all pairs would only make a large cluster slow.
 _MAX_TUNNELS = 5
 _BRIDGE = "cni0"
+# The protocols of the routes that a routing daemon adds. Calico's Felix uses 80.
+DAEMON_PROTOCOLS = ("bird", "bgp", "zebra", "80")
+_PLUGIN_DEVICES = ("cali", "tunl", "vxlan.calico", "vxlan-v6.calico", "cilium_", "lxc")
 _BRIDGE_PORTS = Path("/sys/class/net", _BRIDGE, "brif")
 _CONNECT_TWICE = """import socket, sys
 for is_last in False, True:
@@ -320,10 +323,28 @@ def compact_routes(routes: list[dict[str, Any]], devices: Collection[str]) -> li
     return [*others, *ranges]
 
 
+def without_plugin_routes(routes: list[dict[str, Any]]) -> list[dict[str, Any]]:
+    """Omit the routes of a plugin such as Calico, which has one for every other node.
+
+    Its address blocks are scattered, so they form no ranges. Only beside the bridge's route can
+    they be a fault that the diagnosis knows.
+    """
+    if any(route.get("dev") == _BRIDGE for route in routes):
+        return routes
+
+    def is_managed(route: dict[str, Any]) -> bool:
+        is_learned = route.get("protocol") in DAEMON_PROTOCOLS
+        return is_learned or route.get("dev", "").startswith(_PLUGIN_DEVICES)
+
+    return [route for route in routes if route["dst"] == "default" or not is_managed(route)]
+
+
 def send_requests(request: dict[str, Any]) -> dict[str, Any]:
     """Test the node's connections to other nodes, through the tunnel, and to the DNS Service."""
     timeout, tunnel = request["timeout"], request.get("tunnel") or {"devices": ()}
     routes = [route for family in request["families"] for route in _ip(family, "route") or ()]
+    if not tunnel["devices"]:
+        routes = without_plugin_routes(routes)
     tunneled = (route for route in routes if route.get("dev") in tunnel["devices"])
     gateways = [route["gateway"] for route in tunneled if "gateway" in route][:_MAX_TUNNELS]
     tests = [

@@ -11,7 +11,7 @@ from labtool.diagnosis.diagnose import diagnose
 from labtool.diagnosis.facts.observation import Observation
 from labtool.diagnosis.findings.node_view import node_views
 from labtool.diagnosis.findings.rules import pod_network
-from labtool.node_scripts.network import compact_routes
+from labtool.node_scripts.network import compact_routes, without_plugin_routes
 from tests.helpers.recordings import DIRECTORY, SUFFIX, Recording
 
 
@@ -65,6 +65,33 @@ def test_routes_to_a_thousand_nodes_are_a_few_ranges():
     subnets = list(ipaddress.ip_network("10.244.0.0/14").subnets(new_prefix=24))[:1000]
     routes = [{"dst": str(subnet), "dev": TUNNEL} for subnet in subnets if subnet != subnets[7]]
     assert len(compact_routes(routes, [TUNNEL])) < 20
+
+
+@pytest.mark.parametrize(
+    "way",
+    [
+        {"dev": "eth0", "protocol": "bird"},
+        {"dev": "eth0", "protocol": "80"},
+        {"dev": "tunl0", "protocol": "bird"},
+        {"dev": "vxlan.calico"},
+        {"dev": "cilium_host", "protocol": "kernel"},
+    ],
+)
+def test_routes_of_calico_and_cilium_are_sent_only_beside_a_bridge(way):
+    blocks = [{"dst": f"10.{number}.7.64/26", **way} for number in range(200)]
+    others = [{"dst": "default", **way}, {"type": "blackhole", "dst": "10.3.0.0/16"}]
+    assert without_plugin_routes([*blocks, *others]) == others
+    bridged = [*blocks, {"dst": "10.3.7.0/24", "dev": "cni0"}]
+    assert without_plugin_routes(bridged) == bridged
+
+
+@pytest.mark.parametrize("name", ["healthy", "mesh-off", "wrong-interface"])
+def test_omitted_routes_do_not_change_the_diagnosis_of_calico(name):
+    recording = Recording.load(DIRECTORY / f"calico/{name}{SUFFIX}")
+    expected = recording.diagnoses()
+    for facts in recording.observation["nodes"].values():
+        facts["routes"] = without_plugin_routes(facts["routes"])
+    assert recording.diagnoses() == expected
 
 
 def test_one_cause_on_many_nodes_is_one_entry():
