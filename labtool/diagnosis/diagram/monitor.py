@@ -14,8 +14,6 @@ from contextlib import closing, suppress
 from dataclasses import replace
 from typing import NamedTuple
 
-from cryptography import x509
-
 from labtool import parallel
 from labtool.clients.etcd.responses import Status
 from labtool.clients.kube import json_client
@@ -133,10 +131,8 @@ def _client_certificate_names(agent: Agent, sample: Sample) -> dict[str, str]:
     }
     common_names = {}
     for path, pem in agent.call("certificates", list(flag_by_path)).items():
-        with suppress(ValueError):
-            common_names[flag_by_path[path]] = x509_info.common_name(
-                x509.load_pem_x509_certificate(pem.encode())
-            )
+        for certificate in x509_info.parse_certificates(pem)[:1]:
+            common_names[flag_by_path[path]] = x509_info.common_name(certificate)
     return common_names
 
 

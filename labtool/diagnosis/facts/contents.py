@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any
 from labtool import parallel
 from labtool.diagnosis.facts import kubeadm_facts
 from labtool.diagnosis.facts.parts import TEST_NAMESPACE, namespaces
+from labtool.diagnosis.facts.work_facts import last_change
 from labtool.model import Json
 from labtool.model.plan.topology import Topology
 from labtool.node_scripts.config_redaction import redact_file
@@ -79,9 +80,7 @@ def _entries(api: Api, kind: str, items: Iterator[Json]) -> Iterator[tuple[str, 
     for obj in items:
         metadata = obj["metadata"]
         name = "/".join(filter(None, (metadata.get("namespace"), metadata["name"])))
-        edits = [e for e in metadata.get("managedFields", ()) if e.get("subresource") != "status"]
-        modified = max([metadata["creationTimestamp"], *(e.get("time", "") for e in edits)])
-        entry = {"version": kubeadm_facts.version(obj), "age": api.age(modified)}
+        entry = {"version": kubeadm_facts.version(obj), "age": api.age(last_change(obj))}
         yield f"{kind}/{name}", entry | {"content": content(kind, name, obj)}
 
 

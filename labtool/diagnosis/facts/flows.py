@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from contextlib import suppress
+from ipaddress import ip_network
 from typing import NamedTuple
 
 from labtool.diagnosis.facts.model import API, DNS, ENDPOINT, PROXY
@@ -47,6 +49,14 @@ class Passage(NamedTuple):
 _Passages = Iterator[tuple[str, Passage]]
 
 
+def is_within(address: str, cidrs: str) -> bool:
+    """Return whether an address, or the first of a CIDR, is in one of the comma-separated CIDRs."""
+    with suppress(ValueError):
+        first = ip_network(address)[0]
+        return any(first in ip_network(cidr, strict=False) for cidr in cidrs.split(","))
+    return False
+
+
 def failed_tunnels(observation: Observation, node: str) -> Iterator[tuple[str, str]]:
     """Yield the address and node of each end of the tunnel that does not respond to a node."""
     tunnels = observation.nodes[node].tunnels
@@ -61,13 +71,15 @@ def failed_tunnels(observation: Observation, node: str) -> Iterator[tuple[str, s
 
 def failed_passages(topology: Topology, observation: Observation) -> dict[str, list[Passage]]:
     """Return the passages of all failed requests, by the node that they pass."""
-    if "passages" not in observation.derived:
-        by_node: dict[str, list[Passage]] = {}
-        for sender in (node for node in topology.nodes if node.name in observation.nodes):
-            for node, passage in _of_sender(topology, observation, sender):
-                by_node.setdefault(node, []).append(passage)
-        observation.derived["passages"] = by_node
-    return dict(observation.derived["passages"])
+    return observation.cached(_failed_passages, topology)
+
+
+def _failed_passages(topology: Topology, observation: Observation) -> dict[str, list[Passage]]:
+    by_node: dict[str, list[Passage]] = {}
+    for sender in (node for node in topology.nodes if node.name in observation.nodes):
+        for node, passage in _of_sender(topology, observation, sender):
+            by_node.setdefault(node, []).append(passage)
+    return by_node
 
 
 def _of_sender(topology: Topology, observation: Observation, sender: Node) -> _Passages:

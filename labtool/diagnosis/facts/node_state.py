@@ -4,21 +4,21 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
-from contextlib import suppress
-from ipaddress import ip_network
 from typing import NamedTuple
 
 from cryptography import x509
 
+from labtool.diagnosis.facts.flows import is_within
 from labtool.diagnosis.facts.observation import NodeFacts
 from labtool.diagnosis.workloads.names import is_condition_taint
 from labtool.model import Json
 from labtool.model.pki import x509_info
 from labtool.model.plan.topology import Topology
+from labtool.node_scripts.network import DAEMON_PROTOCOLS
 
 # Pods and the CNI plugin create these, some only while a pod needs them.
 _POD_DEVICE = re.compile(r"cni\d|flannel|cali|tunl|vxlan|lxc|cilium|kube-|nodelocal|veth|bwp|weave")
-_LEARNED = {"kernel", "bird", "ra", "bgp", "zebra"}
+_LEARNED = {"kernel", "ra", *DAEMON_PROTOCOLS}
 
 
 class Subject(NamedTuple):
@@ -112,16 +112,10 @@ def _routes(topology: Topology, routes: list[Json]) -> Iterator[str]:
     for route in routes:
         if route.get("protocol") in _LEARNED or _POD_DEVICE.match(route.get("dev", "")):
             continue
-        if "type" in route or not _is_in(route["dst"], topology.pod_cidr):
+        if "type" in route or not is_within(route["dst"], topology.pod_cidr):
             via = route.get("gateway") and f"via {route['gateway']}"
             device = route.get("dev") and f"dev {route['dev']}"
             yield " ".join(filter(None, (route.get("type"), route["dst"], via, device)))
-
-
-def _is_in(destination: str, networks: str) -> bool:
-    with suppress(ValueError):
-        return any(ip_network(destination)[0] in ip_network(n) for n in networks.split(","))
-    return False
 
 
 def _queueing(disciplines: list[str]) -> Iterator[str]:
@@ -138,9 +132,7 @@ def without_handle(discipline: str) -> str:
 def _credentials(facts: NodeFacts) -> Iterator[tuple[str, str]]:
     """Describe what a renewal keeps. A kubelet signs its own serving certificate with a new CA."""
     for path, file in (facts.certificates | facts.kubeconfigs).items():
-        chain: list[x509.Certificate] = []
-        with suppress(ValueError):
-            chain = x509.load_pem_x509_certificates("\n".join(file["pem"]).encode())
+        chain = x509_info.parse_certificates("\n".join(file["pem"]))
         if chain and not path.endswith("/kubelet.crt"):
             servers = (f"the server {server}" for server in file.get("servers", ()))
             yield (

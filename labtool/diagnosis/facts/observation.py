@@ -6,16 +6,17 @@ An empty value means that the thing is absent.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field, fields
 from functools import cached_property
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, TypeVar, cast
 
 from labtool.diagnosis.facts.model import ADMISSION, Part
 from labtool.model import Json
 from labtool.model.plan.topology import Topology
 
 RUNNING = "running"
+_T = TypeVar("_T")
 
 
 def _known(cls: type[Any], data: Json) -> Json:
@@ -61,7 +62,7 @@ class NodeFacts:
         paths: the type of each path that those files refer to, such as `directory` or `absent`.
         digests: a short hash of each key file that control-plane nodes share.
         routes: as `ip -json route` prints them. One with `each` stands for all routes of that
-            prefix length within its `dst`.
+            prefix length within its `dst`. Those of plugins other than Flannel may be omitted.
         firewall: the rules that drop packets and do not belong to Kubernetes or the CNI plugin.
         queueing: the queueing disciplines that delay or drop packets.
         connections, queries: TCP and DNS tests. Each names its `component`, `node` and `error`.
@@ -243,9 +244,14 @@ class Observation:
         return self.states.keys() - self.nodes.keys() - self.unobserved.keys()
 
     @cached_property
-    def derived(self) -> dict[str, Any]:
-        """A cache for results that are computed from these facts. A modified copy starts empty."""
+    def _results(self) -> dict[object, tuple[Topology, Any]]:
         return {}
+
+    def cached(self, derive: Callable[[Topology, Observation], _T], topology: Topology) -> _T:
+        """Compute something from these facts only once. A modified copy computes it again."""
+        if derive not in self._results or self._results[derive][0] is not topology:
+            self._results[derive] = topology, derive(topology, self)
+        return cast("_T", self._results[derive][1])
 
     def instances(self, part: Part) -> Iterator[tuple[Part, NodeFacts, Instance]]:
         """Yield each observed instance of a part, with the facts of its node."""

@@ -177,6 +177,8 @@ def _excerpt(value: str, start: int) -> str:
 
 def edits(old: Any, new: Any, prefix: str = "") -> Iterator[Edit]:
     """Yield the differences between two parsed files or fields."""
+    if old == new:
+        return
     for path, before, after in changed_fields(_whole_lists(old), _whole_lists(new), prefix):
         yield from _field_edits(path, _redacted(path, before), _redacted(path, after))
 

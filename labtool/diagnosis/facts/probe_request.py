@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Container, Iterator, Sequence
-from dataclasses import asdict
 from typing import NamedTuple
 from urllib.parse import urlsplit
 
@@ -25,7 +24,7 @@ from labtool.model.plan import api_urls, etcd_access
 from labtool.model.plan.component_types import Component
 from labtool.model.plan.components import CLUSTER, KUBELET_PORT, Role, RunsAs
 from labtool.model.plan.node import CLIENT_PORT, PEER_PORT, Node
-from labtool.model.plan.node_layout import layout_of, local_proxy
+from labtool.model.plan.node_layout import LocalProxy, layout_of, local_proxy
 from labtool.model.plan.runtimes import CRI_DOCKERD
 from labtool.model.plan.topology import Topology
 from labtool.model.spec.networks import IPV4, host_port
@@ -73,7 +72,7 @@ def for_node(topology: Topology, node: Node, timeout: float, peers: Container[st
         "has_record": topology.configures_cluster,
         "api_server": host_port(*address_of(topology, node, API)) if API in installed else "",
         "own_hosts": None if topology.is_lab else _own_hosts(topology),
-        "components": [_component(topology, node, component) for component in installed.values()],
+        "components": [_component(topology, node, c, proxy) for c in installed.values()],
         "etcd": etcd_access.etcd_client(topology, node) if ETCD in installed else "",
         "haproxy": api_urls.proxy_statistics(topology) if node in topology.api_proxies else "",
         "kubeconfigs": {
@@ -82,7 +81,7 @@ def for_node(topology: Topology, node: Node, timeout: float, peers: Container[st
         "cri_endpoint": runtime.endpoint if runtime is CRI_DOCKERD else "",
         "certificates_dir": certificates_dir(topology, node),
         "key_pairs": etcd_key_pairs(topology, node),
-        "layout": asdict(layout_of(topology, node)),
+        "layout": vars(layout_of(topology, node)),
         "proxy_config": proxy.config if proxy else "",
         "paths": [HOME_CERTIFICATE, *etcd_files(topology)],
         "image_files": list(installed_files(topology, node)) if topology.is_lab else [],
@@ -99,9 +98,10 @@ def for_node(topology: Topology, node: Node, timeout: float, peers: Container[st
     }
 
 
-def _component(topology: Topology, node: Node, component: Component) -> Json:
+def _component(
+    topology: Topology, node: Node, component: Component, proxy: LocalProxy | None
+) -> Json:
     health = topology.health(component, node)
-    proxy = local_proxy(topology, node)
     return {
         "name": component.name,
         "proxy_manifest": proxy.manifest if proxy and proxy.name == component.name else "",

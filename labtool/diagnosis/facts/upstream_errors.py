@@ -8,6 +8,7 @@ from __future__ import annotations
 import functools
 import itertools
 import json
+import math
 import re
 from collections.abc import Mapping
 from contextlib import suppress
@@ -274,8 +275,9 @@ def unit_exits(instance: Instance) -> list[tuple[float, int]]:
     return [(logged, int(match[1])) for logged, match in matches if match]
 
 
-def _errors(instance: Instance) -> list[tuple[float, str]]:
-    return [(logged, line) for logged, line in instance.log or () if not _is_noise(line)]
+def _errors(instance: Instance, since: float = -math.inf) -> list[tuple[float, str]]:
+    log = instance.log or ()
+    return [(logged, line) for logged, line in log if logged > since and not _is_noise(line)]
 
 
 @functools.lru_cache(_CACHED_LINES)
@@ -320,23 +322,28 @@ def failing_requests(instance: Instance, now: float) -> list[str]:
     if not instance.process:
         return []
     since = max(instance.process["started"], now - _RENEW_SECONDS)
-    return _by_kind([line for logged, line in _errors(instance) if logged > since])
+    return _by_kind([line for _, line in _errors(instance, since)])
 
 
 def lease_errors(instance: Instance, now: float) -> list[str]:
     """Return a candidate's errors about its Lease in the last few seconds, the latest first."""
-    latest = [line for logged, line in _errors(instance) if logged > now - _RENEW_SECONDS]
+    latest = [line for _, line in _errors(instance, since=now - _RENEW_SECONDS)]
     return [line for line in reversed(latest) if re.search(r"\b(lease|lock)\b", line)]
 
 
 def rejected_watch(instance: Instance, now: float, api_uptime: float) -> str:
     """Return a running component's latest watch that failed for a lasting reason, if any."""
     started = instance.process["started"] if instance.process else now
-    for logged, line in reversed(instance.log or ()):
+    since = max(started, now - _RUN_SECONDS)
+    for logged, line in (entry for entry in reversed(instance.log or ()) if entry[0] > since):
         # An API server forbids requests until it has loaded the RBAC objects.
         api_ready = now - api_uptime + (_RECENT_SECONDS if is_forbidden(line) else 0)
-        is_current = logged > max(started, api_ready, now - _RUN_SECONDS)
-        if is_current and _WATCH.search(line) and is_permanent(line) and not _is_noise(line):
+        if (
+            logged > api_ready
+            and _WATCH.search(line)
+            and is_permanent(line)
+            and not _is_noise(line)
+        ):
             return line
     return ""
 

@@ -8,14 +8,12 @@ from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from typing import Any
 
-from labtool.console import shell_word
-from labtool.diagnosis.commands import kubectl
 from labtool.diagnosis.drift.objects import changed_fields
 from labtool.diagnosis.facts.corrections import Field
 from labtool.diagnosis.facts.model import ADMISSION, API, CONTROLLER_MANAGER, KUBEADM, Part
 from labtool.diagnosis.facts.observation import Observation
 from labtool.diagnosis.facts.parsing import Edit, edits, mapping
-from labtool.diagnosis.findings.model import Finding, Weight
+from labtool.diagnosis.findings.model import Finding, Weight, about_object
 from labtool.diagnosis.findings.rules.objects import owners
 from labtool.model import Json
 from labtool.model.merge import ABSENT
@@ -76,19 +74,15 @@ class Comparison:
                 yield self._added(name) if name in self._new else self._deleted(name)
 
     def _finding(self, id_: str, name: str, how: str = "") -> Finding:
-        kind, _, qualified = name.partition("/")
-        namespace, _, short_name = qualified.rpartition("/")
-        option = f" -n {namespace}" if namespace else ""
-        return Finding(
+        return about_object(
+            self._topology,
+            name,
             id_,
             Weight.CHANGE,
-            f"{kind} {qualified} {how}".rstrip(),
+            f"{name.replace('/', ' ', 1)} {how}".rstrip(),
             self._affected(name),
-            "",
-            kubectl(self._topology, f"get {kind} {shell_word(short_name)} -o yaml{option}"),
             terms=tuple(self._denied_users(name)),
             age=recent(self._new[name]["age"]) if name in self._new else None,
-            object=name,
         )
 
     def _added(self, name: str) -> Finding:

@@ -3,11 +3,16 @@
 from __future__ import annotations
 
 import dataclasses
+from collections.abc import Iterable
 from dataclasses import dataclass, replace
 from enum import IntEnum
+from typing import Any
 
+from labtool.console import shell_word
+from labtool.diagnosis.commands import kubectl
 from labtool.diagnosis.facts.corrections import Correction
 from labtool.diagnosis.facts.model import EVERYTHING, Part
+from labtool.model.plan.topology import Topology
 
 _DAY, _CLOCK_SECONDS = 24 * 3600, 60
 
@@ -103,3 +108,21 @@ class Finding:
     def precedes(self, failure_age: float | None) -> bool:
         """Return whether it is a change from the day before a failure began, by default now."""
         return self.age is not None and -_CLOCK_SECONDS < self.age - (failure_age or 0) < _DAY
+
+
+def about_object(  # noqa: PLR0913, PLR0917 - each is a required field
+    topology: Topology,
+    name: str,
+    id_: str,
+    weight: Weight,
+    what: str,
+    parts: Iterable[Part],
+    **more: Any,
+) -> Finding:
+    """Return a finding about the object `KIND/[NAMESPACE/]NAME`, with the command that shows it."""
+    kind, _, qualified = name.partition("/")
+    namespace, _, short_name = qualified.rpartition("/")
+    option = f" -n {namespace}" if namespace else ""
+    command = kubectl(topology, f"get {kind} {shell_word(short_name)} -o yaml{option}")
+    node = short_name if kind == "node" else ""
+    return Finding(id_, weight, what, tuple(parts), node, command, object=name, **more)

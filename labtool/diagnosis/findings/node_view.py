@@ -5,7 +5,7 @@ from __future__ import annotations
 import functools
 import re
 from collections.abc import Iterable
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from typing import Any
 
 from labtool.diagnosis import commands
@@ -39,7 +39,7 @@ class NodeView:
         """The node's name."""
         return self.node.name
 
-    @property
+    @functools.cached_property
     def runtime(self) -> str:
         """The name of the node's container runtime, as a component."""
         return self.topology.runtime(self.name).unit
@@ -54,7 +54,7 @@ class NodeView:
         """The directory of the control plane's certificates."""
         return certificates_dir(self.topology, self.node)
 
-    @property
+    @functools.cached_property
     def proxy(self) -> LocalProxy | None:
         """The static pod through which the node reaches the API servers, if any."""
         return local_proxy(self.topology, self.node)
@@ -123,8 +123,13 @@ class NodeView:
         return {field: value for file in files for field, value in file.items()}
 
     def flags(self, component: str) -> dict[str, str]:
-        """Return the flags of a component's running process."""
-        return parse_flags(self.facts.process(component).get("argv", ()))
+        """Return the flags of a component's running process. Callers must not change them."""
+        return self._flags.get(component, {})
+
+    @functools.cached_property
+    def _flags(self) -> dict[str, dict[str, str]]:
+        processes = {name: self.facts.process(name) for name in self.facts.components}
+        return {name: parse_flags(process.get("argv", ())) for name, process in processes.items()}
 
     def has_address(self, address: str) -> bool:
         """Return whether an interface has an address, such as that of a node-local DNS cache."""
@@ -137,8 +142,11 @@ class NodeView:
 
     def readers(self, path: str) -> list[str]:
         """Return the components whose manifest, configuration or flags refer to a file."""
-        mention = re.compile(rf"{re.escape(path)}(?![\w./-])")
-        return [name for name, text in self._settings if mention.search(text)]
+        return [
+            name
+            for name, text in self._settings
+            if path in text and re.search(rf"{re.escape(path)}(?![\w./-])", text)
+        ]
 
     @functools.cached_property
     def _settings(self) -> list[tuple[str, str]]:
@@ -161,7 +169,33 @@ class NodeView:
         """Return a finding that affects components on this node, and that a shell command shows."""
         parts = (part if isinstance(part, Part) else Part(part, self.name) for part in affects)
         unique = tuple(dict.fromkeys(parts))
-        return replace(Finding(id_, weight, what, unique, self.name, self.shell(shown_by)), **more)
+        more.setdefault("command", self.shell(shown_by))
+        return Finding(id_, weight, what, unique, self.name, **more)
+
+    def missing_file(
+        self,
+        path: str,
+        affects: Iterable[str | Part],
+        terms: tuple[str, ...],
+        weight: Weight = Weight.DEFECT,
+    ) -> Finding:
+        """Return the finding for a file that the node should have."""
+        what, command = f"{path} on {self.name} is missing", f"ls -l {path}"
+        return self.finding("file-missing", weight, what, affects, command, terms=terms, file=path)
+
+    def missing_input(self, file: str, field: str, path: str, affects: Iterable[str]) -> Finding:
+        """Return the finding for a setting that names a path which does not exist."""
+        return self.finding(
+            "input-missing",
+            Weight.DEFECT,
+            f"{field} in {file} on {self.name} names {path}, which does not exist",
+            affects,
+            f"ls -l {path}",
+            terms=(path,),
+            file=file,
+            field=field,
+            actual=path,
+        )
 
     def shell(self, command: str) -> str:
         """Return the command that runs another on this node."""
@@ -170,9 +204,9 @@ class NodeView:
 
 def node_views(topology: Topology, observation: Observation) -> list[NodeView]:
     """Return a view of each node that was observed."""
-    cached, views = observation.derived.get("views", (None, []))
-    if cached is not topology:
-        observed = (node for node in topology.nodes if node.name in observation.nodes)
-        views = [NodeView(topology, n, observation.nodes[n.name], observation) for n in observed]
-        observation.derived["views"] = topology, views
-    return list(views)
+    return list(observation.cached(_views, topology))
+
+
+def _views(topology: Topology, observation: Observation) -> list[NodeView]:
+    observed = (node for node in topology.nodes if node.name in observation.nodes)
+    return [NodeView(topology, n, observation.nodes[n.name], observation) for n in observed]

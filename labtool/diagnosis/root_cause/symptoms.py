@@ -59,6 +59,10 @@ _NOT_FOLLOWING = "is running, but does not follow the leader of the other member
 
 def observed(topology: Topology, observation: Observation) -> list[Symptom]:
     """Return the symptoms on the nodes, then those that the API reports."""
+    return list(observation.cached(_observed, topology))
+
+
+def _observed(topology: Topology, observation: Observation) -> list[Symptom]:
     symptoms: list[Symptom] = []
     unreachable = _unreachable_dns_nodes(observation)
     for node in topology.nodes:

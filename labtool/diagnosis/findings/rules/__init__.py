@@ -57,14 +57,14 @@ _NODE_FINDINGS = (
 def find(topology: Topology, observation: Observation) -> list[Finding]:
     """Return all findings. Of two that fit a symptom equally well, the earlier is deeper."""
     # Several steps of a diagnosis need them, and the rules parse every file of every node.
-    cache = observation.derived
-    if cache.get("topology") is not topology:
-        findings = _find(topology, observation)
-        if baseline := baseline_of(observation):
-            former = find(*baseline)
-            findings = compare.with_changes(topology, observation, baseline, findings, former)
-        cache.update(topology=topology, findings=findings)
-    return list(cache["findings"])
+    return list(observation.cached(_with_changes, topology))
+
+
+def _with_changes(topology: Topology, observation: Observation) -> list[Finding]:
+    findings = _find(topology, observation)
+    if baseline := baseline_of(observation):
+        return compare.with_changes(topology, observation, baseline, findings, find(*baseline))
+    return findings
 
 
 def _find(topology: Topology, observation: Observation) -> list[Finding]:

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from labtool.console import shell_word, summarize
+from labtool.console import summarize
 from labtool.diagnosis.commands import kubectl
 from labtool.diagnosis.facts import upstream_errors
 from labtool.diagnosis.facts.model import ADMISSION, API, Part
 from labtool.diagnosis.facts.observation import ApiFacts, Instance, Observation
-from labtool.diagnosis.findings.model import Finding, Weight
+from labtool.diagnosis.findings.model import Finding, Weight, about_object
 from labtool.model import Json
 from labtool.model.plan.components import ELECTED
 from labtool.model.plan.topology import Topology
@@ -37,16 +37,9 @@ def blocked_pods(topology: Topology, api: ApiFacts) -> Iterator[Finding]:
             f"ordinary pods cannot be created: an expression of the admission policy {policy} "
             "fails to evaluate, and its failurePolicy is Fail"
         )
-        command = kubectl(topology, f"get validatingadmissionpolicy {shell_word(policy)} -o yaml")
-        yield Finding(
-            "admission-policy-fails",
-            Weight.FAULT,
-            what,
-            (Part(ADMISSION),),
-            "",
-            command,
-            terms=(policy,),
-            object=f"validatingadmissionpolicy/{policy}",
+        name, parts = f"validatingadmissionpolicy/{policy}", [Part(ADMISSION)]
+        yield about_object(
+            topology, name, "admission-policy-fails", Weight.FAULT, what, parts, terms=(policy,)
         )
 
 

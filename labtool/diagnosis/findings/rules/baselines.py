@@ -14,9 +14,9 @@ from dataclasses import replace
 from typing import Any
 
 from labtool.diagnosis.facts.parsing import Edit, InvalidFileError, edits, parse
-from labtool.diagnosis.findings.model import Finding, Weight
+from labtool.diagnosis.findings.model import Finding
 from labtool.diagnosis.findings.node_view import NodeView
-from labtool.diagnosis.findings.rules import changes, static_pods, unit_files
+from labtool.diagnosis.findings.rules import changes, unit_files
 from labtool.diagnosis.findings.rules.kubeadm_settings import (
     differences_from_runtime_defaults,
     edits_since_kubeadm,
@@ -56,23 +56,10 @@ def _credentials(view: NodeView) -> Iterator[Finding]:
 
 
 def _file(view: NodeView, path: str, known: list[Edit], peer: NodeView) -> Iterator[Finding]:
-    affects, where = changes.affected(view, path, ""), f"{path} on {view.name}"
     try:
         current = parse(path, view.facts.text(path))
     except InvalidFileError as error:
-        # static_pods.py reports an invalid manifest.
-        if not path.startswith(static_pods.DEFAULT_DIRECTORY):
-            command = f"cat -n {path}"
-            yield view.finding(
-                "file-invalid",
-                Weight.DEFECT,
-                f"{where} {error}",
-                affects,
-                command,
-                terms=(path,),
-                file=path,
-                actual=str(error),
-            )
+        yield from changes.invalid(view, path, changes.affected(view, path, ""), error, (path,))
         return
     baseline = "kubeadm's configuration" if view.stored else "kubeadm's defaults"
     sources = dict.fromkeys(known, baseline)
@@ -84,7 +71,7 @@ def _file(view: NodeView, path: str, known: list[Edit], peer: NodeView) -> Itera
         details = (f"{path} was compared with {source}.",)
         is_undoable = edit in known or _can_take_value(view, peer, path, edit)
         shown = edit if is_undoable else replace(edit, undo=None)
-        for finding in changes.edit_findings(view, path, affects, [shown]):
+        for finding in changes.edit_findings(view, path, changes.affected(view, path, ""), [shown]):
             yield replace(
                 finding, details=details, loaded=finding.loaded and is_edit, is_note=is_edit
             )

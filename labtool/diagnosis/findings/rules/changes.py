@@ -26,7 +26,7 @@ _RUNTIME_DROP_INS = ("/etc/containerd/conf.d/", "/etc/crio/crio.conf.d/")
 # kubeadm deletes this file after a join, so its absence is never a cause.
 _BOOTSTRAP_KUBECONFIG = "/etc/kubernetes/bootstrap-kubelet.conf"
 # The fields of the kubelet's configuration that name a file which it must be able to read.
-_KUBELET_FILES = ("clientCAFile", "resolvConf", "tlsCertFile", "tlsPrivateKeyFile")
+_KUBELET_FILE = re.compile(r"(?m)^[ \t]*(clientCAFile|resolvConf|tls(?:Cert|PrivateKey)File): (.*)")
 
 
 def findings(view: NodeView) -> Iterator[Finding]:
@@ -61,11 +61,13 @@ def _added_files(view: NodeView, added: list[str]) -> Iterator[Finding]:
 
 def affected(view: NodeView, path: str, role: str) -> list[str | Part]:
     """Return the components that a file configures. `role` is the Ansible role that wrote it."""
-    if posixpath.dirname(path) == DEFAULT_DIRECTORY:
+    if path.rpartition("/")[0] == DEFAULT_DIRECTORY:
         return [name for name, component in view.components.items() if component.where == path]
-    owners = view.unit_files | ({view.proxy.config: view.proxy.name} if view.proxy else {})
-    if path in owners:
-        return [owners[path]]
+    owner = (
+        view.proxy.name if view.proxy and path == view.proxy.config else view.unit_files.get(path)
+    )
+    if owner:
+        return [owner]
     # A unit's files have its name in their path, such as kubelet.service.d/10-kubeadm.conf.
     directories = {part.partition(".")[0] for part in path.split("/")}
     named = [
@@ -85,7 +87,7 @@ def affected(view: NodeView, path: str, role: str) -> list[str | Part]:
 
 
 def _deployed_file(view: NodeView, row: Json) -> Iterator[Finding]:
-    path, where = row["path"], f"{row['path']} on {view.name}"
+    path = row["path"]
     affects = affected(view, path, row["role"])
     terms: tuple[str, ...] = (posixpath.basename(path), path)
     is_manifest = posixpath.dirname(path) == DEFAULT_DIRECTORY
@@ -94,17 +96,9 @@ def _deployed_file(view: NodeView, row: Json) -> Iterator[Finding]:
         credentials = {*kubeconfigs(view.topology, view.node), _BOOTSTRAP_KUBECONFIG}
         # static_pods.py and kubeconfigs.py report their own files.
         if not is_manifest and path not in credentials:
-            yield view.finding(
-                "file-missing",
-                weight,
-                f"{where} is missing",
-                affects,
-                f"ls -l {path}",
-                terms=terms,
-                file=path,
-            )
+            yield view.missing_file(path, affects, terms, weight)
     elif not row["edited"]:  # only its metadata changed
-        what = f"{where} was changed: {row['detail']}"
+        what = f"{path} on {view.name} was changed: {row['detail']}"
         yield view.finding(
             "file-permissions",
             Weight.CHANGE,
@@ -129,22 +123,28 @@ def _edited_file(
     try:
         changed = _redacted_edits(path, deployed=row["content"], current=row["current"])
     except InvalidFileError as error:
-        if posixpath.dirname(path) != DEFAULT_DIRECTORY:  # static_pods.py reports a manifest
-            what = f"{path} on {view.name} {error}"
-            yield view.finding(
-                "file-invalid",
-                Weight.DEFECT,
-                what,
-                affects,
-                f"cat -n {path}",
-                terms=terms,
-                file=path,
-                actual=str(error),
-            )
+        yield from invalid(view, path, affects, error, terms)
         return
     # `labtool etcd restore` changes the token.
     changed = [edit for edit in changed if edit.name != "--initial-cluster-token"]
     yield from edit_findings(view, path, affects, changed)
+
+
+def invalid(
+    view: NodeView, path: str, affects: list[str | Part], error: Exception, terms: tuple[str, ...]
+) -> Iterator[Finding]:
+    """Yield the finding for a file that cannot be parsed. static_pods.py reports a manifest."""
+    if posixpath.dirname(path) != DEFAULT_DIRECTORY:
+        yield view.finding(
+            "file-invalid",
+            Weight.DEFECT,
+            f"{path} on {view.name} {error}",
+            affects,
+            f"cat -n {path}",
+            terms=terms,
+            file=path,
+            actual=str(error),
+        )
 
 
 def _is_required(view: NodeView, path: str) -> bool:
@@ -245,28 +245,12 @@ def _kubelet_flags(view: NodeView) -> Iterator[Finding]:
 
 def _kubelet_files(view: NodeView) -> Iterator[Finding]:
     config = view.layout.kubelet_config
-    for line in view.facts.text(config).splitlines():
-        field, _, value = line.strip().partition(": ")
-        path = value.strip("\"' ")
-        if (
-            field in _KUBELET_FILES
-            and view.facts.paths.get(path) == "absent"
-            and path not in view.changed_files
-        ):
-            what = f"{field} in {config} on {view.name} names {path}, which does not exist"
+    for field, value in _KUBELET_FILE.findall(view.facts.text(config)):
+        path = value.strip().strip("\"' ")
+        if view.facts.paths.get(path) == "absent" and path not in view.changed_files:
             # Without resolvConf, the kubelet runs but the runtime gets no pod sandbox to create.
             affects = [KUBELET, view.runtime] if field == "resolvConf" else [KUBELET]
-            yield view.finding(
-                "input-missing",
-                Weight.DEFECT,
-                what,
-                affects,
-                f"ls -l {path}",
-                terms=(path,),
-                file=config,
-                field=field,
-                actual=path,
-            )
+            yield view.missing_input(config, field, path, affects)
 
 
 def _binaries(view: NodeView, installed: dict[str, list[int]]) -> Iterator[Finding]:

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+import functools
+import posixpath
 import re
 from collections.abc import Iterator, Sequence
-from pathlib import PurePosixPath
 from urllib.parse import urlsplit
 
 from cryptography import x509
@@ -22,11 +23,13 @@ from labtool.provision.providers import join_names
 CAS = ("ca.crt", "etcd/ca.crt", "front-proxy-ca.crt")
 _KUBEADM_CERTIFICATE = re.compile(r"(apiserver|[\w-]+-client|etcd/(server|peer))\.crt")
 TLS_TERMS = ("x509:", "certificate", "handshake", "Unauthorized", "credentials")
+# Several rules read each certificate, and all nodes have the same CA.
+_parse_certificates = functools.lru_cache(4096)(x509_info.parse_certificates)
 
 
 def parse_chain(pems: Sequence[str]) -> list[x509.Certificate]:
     """Return the certificates, or none if one is invalid."""
-    return x509_info.parse_certificates("\n".join(pems))
+    return list(_parse_certificates("\n".join(pems)))
 
 
 def chain_of(view: NodeView, path: str) -> list[x509.Certificate]:
@@ -37,7 +40,7 @@ def chain_of(view: NodeView, path: str) -> list[x509.Certificate]:
 def client_name(view: NodeView, path: str) -> str:
     """Return the user that a client certificate or a kubeconfig authenticates as, if known."""
     pems = view.facts.kubeconfigs.get(path, {}).get("pem", ())[:1]
-    chain = chain_of(view, path) if "client" in PurePosixPath(path).name else parse_chain(pems)
+    chain = chain_of(view, path) if "client" in posixpath.basename(path) else parse_chain(pems)
     return x509_info.common_name(chain[0]) if chain else ""
 
 

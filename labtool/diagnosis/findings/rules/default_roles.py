@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 
 from labtool.diagnosis.commands import kubectl
 from labtool.diagnosis.facts.model import API, CONTROLLER_MANAGER, EVERYTHING, SCHEDULER, Part
-from labtool.diagnosis.findings.model import Finding, Weight
+from labtool.diagnosis.findings.model import Finding, Weight, about_object
 from labtool.diagnosis.findings.node_view import NodeView
 from labtool.model import Json
 
@@ -31,18 +31,17 @@ def _edited(view: NodeView, obj: Json) -> Finding:
     kind, _, name = obj["name"].partition("/")
     component = SCHEDULER if name.endswith(SCHEDULER) else CONTROLLER_MANAGER
     user = name.replace("system:controller:", "system:serviceaccount:kube-system:")
-    return Finding(
+    return about_object(
+        view.topology,
+        obj["name"],
         "default-role-changed",
         Weight.CHANGE,
         f"{' and '.join(obj['fields'])} in {kind} {name} was changed",
         (Part(component),),
-        "",
-        kubectl(view.topology, f"get {kind} {name} -o yaml"),
         terms=(f'User "{user}" cannot',),
         age=obj["age"],
         loaded=False,
         is_note=False,
-        object=obj["name"],
         field=" ".join(obj["fields"]),
     )
 

@@ -2,19 +2,18 @@
 
 from __future__ import annotations
 
-import ipaddress
 from collections.abc import Iterator
 from dataclasses import replace
 
 from labtool.console import summarize
-from labtool.diagnosis.commands import kubectl
 from labtool.diagnosis.facts import corefile, service_work
 from labtool.diagnosis.facts.corefile import Directive
 from labtool.diagnosis.facts.corrections import Lines
+from labtool.diagnosis.facts.flows import is_within
 from labtool.diagnosis.facts.model import DNS, Part
 from labtool.diagnosis.facts.observation import Observation
 from labtool.diagnosis.facts.service_work import WrongAnswer
-from labtool.diagnosis.findings.model import Finding, Weight
+from labtool.diagnosis.findings.model import Finding, Weight, about_object
 from labtool.model import Json
 from labtool.model.plan.topology import Topology
 
@@ -38,16 +37,14 @@ def findings(topology: Topology, observation: Observation) -> Iterator[Finding]:
 
 
 def _fault(topology: Topology, facts: Json, id_: str, rule: Directive, what: str) -> Finding:
-    command = kubectl(topology, "get configmap coredns -o yaml -n kube-system")
-    return Finding(
+    return about_object(
+        topology,
+        _CONFIG_MAP,
         id_,
         Weight.FAULT,
         what,
         (Part(DNS),),
-        "",
-        command,
         age=facts["corefile_age"],
-        object=_CONFIG_MAP,
         field="data.Corefile",
         actual=" ".join(rule.tokens)[:_MAX_QUOTE],
     )
@@ -109,10 +106,8 @@ def _may_be_intended(topology: Topology, facts: Json, wrong: WrongAnswer) -> boo
     if rule.name == "rewrite" and service["address"] != topology.api_service_address:
         return True
     served = {other["address"] for other in facts["sample"]}
-    subnets = [ipaddress.ip_network(c, strict=False) for c in topology.service_cidr.split(",")]
     # Only a ClusterIP that no Service has is certain to be wrong.
-    unserved = (ipaddress.ip_address(a) for a in wrong.addresses if a not in served)
-    return not any(address in subnet for address in unserved for subnet in subnets)
+    return not any(is_within(a, topology.service_cidr) for a in wrong.addresses if a not in served)
 
 
 def _dead_forwards(topology: Topology, observation: Observation, facts: Json) -> Iterator[Finding]:

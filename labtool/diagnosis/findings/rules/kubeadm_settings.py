@@ -13,7 +13,7 @@ from urllib.parse import urlsplit
 from labtool.diagnosis.facts import kubeadm_facts
 from labtool.diagnosis.facts.corrections import Field, Lines
 from labtool.diagnosis.facts.manifests import arguments, manifest_flags
-from labtool.diagnosis.facts.model import API, CONTROLLER_MANAGER, ETCD, KUBELET, SCHEDULER
+from labtool.diagnosis.facts.model import API, CONTROLLER_MANAGER, KUBELET, SCHEDULER
 from labtool.diagnosis.facts.observation import Instance
 from labtool.diagnosis.facts.parsing import (
     Edit,
@@ -33,7 +33,6 @@ from labtool.model.spec.networks import in_url
 from labtool.node_scripts.redaction import MARK
 
 _SECTIONS = {API: "apiServer", CONTROLLER_MANAGER: "controllerManager", SCHEDULER: "scheduler"}
-STATIC_PODS = (*_SECTIONS, ETCD)
 _SIGNING_FLAGS = ("cluster-signing-cert-file", "cluster-signing-key-file")
 # kubeadm detects these fields of the kubelet on each node.
 _DETECTED = ("containerRuntimeEndpoint", "resolvConf")
@@ -50,8 +49,8 @@ def _differences(view: NodeView, path: str) -> list[Edit]:
     with suppress(*_MALFORMED):
         if path == KUBELET_CONFIG and (stored := view.stored.get("kubelet")):
             current = parse(path, view.facts.text(path))
-            differences = [edit for edit in edits(stored, current) if edit.name not in _DETECTED]
-            return [*differences, *_runtime_endpoint(view, current)]
+            expected, actual = (side | dict.fromkeys(_DETECTED) for side in (stored, current))
+            return [*edits(expected, actual), *_runtime_endpoint(view, current)]
         for name, component in view.components.items():
             if component.where == path and name in kubeadm_facts.defaults()["flags"]:
                 return list(_manifest(view, name, path))
@@ -118,23 +117,6 @@ def _container(view: NodeView, name: str, container: Json, prefix: str) -> Itera
         port = container.get(probe, {}).get("httpGet", {}).get("port")
         if health_port and isinstance(port, int) and port not in ports:
             yield from edits(health_port, port, f"{prefix}.{probe}.httpGet.port")
-
-
-def configured_flags(view: NodeView, name: str) -> dict[str, str]:
-    """Return the flags that kubeadm may give a static pod. An unknown value contains `$`."""
-    flags = _expected_flags(
-        view, name, {"metadata": {}, "spec": {"containers": [{"image": ""}]}}, {}
-    )
-    for by_image in kubeadm_facts.defaults()["flags_by_image"].values() if name == ETCD else ():
-        flags = by_image | flags
-    return flags
-
-
-def etcd_data_dir(view: NodeView) -> str:
-    """Return the data directory in kubeadm's configuration."""
-    with suppress(*_MALFORMED):
-        return str(_section(view, ETCD)["dataDir"])
-    return "/var/lib/etcd"
 
 
 def _containerd(content: Json) -> Iterator[Edit]:

@@ -35,16 +35,7 @@ def findings(view: NodeView) -> Iterator[Finding]:
         if path in view.facts.kubeconfigs:
             yield from _existing(view, path, kubeconfig)
         elif view.facts.paths.get(path) == "absent" and _was_installed(view, path):
-            what = f"{path} on {view.name} is missing"
-            yield view.finding(
-                "file-missing",
-                _weight(user),
-                what,
-                [user],
-                f"ls -l {path}",
-                terms=(path,),
-                file=path,
-            )
+            yield view.missing_file(path, [user], (path,), _weight(user))
 
 
 def _weight(user: str) -> Weight:

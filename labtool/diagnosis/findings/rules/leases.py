@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 
 from labtool.console import format_duration, shell_word
 from labtool.diagnosis.commands import kubectl
@@ -12,7 +13,7 @@ from labtool.diagnosis.facts.corrections import Correction, Field, Flag
 from labtool.diagnosis.facts.elections import Candidate
 from labtool.diagnosis.facts.model import API, Part
 from labtool.diagnosis.facts.observation import ApiFacts, Observation
-from labtool.diagnosis.findings.model import Finding, Weight
+from labtool.diagnosis.findings.model import Finding, Weight, about_object
 from labtool.diagnosis.findings.node_view import NodeView
 from labtool.model import Json
 from labtool.model.plan.components import ELECTED
@@ -55,10 +56,6 @@ def findings(
             yield from _denied(topology, observation, component)
 
 
-def _show(topology: Topology, component: str) -> str:
-    return kubectl(topology, f"get lease {component} -o yaml -n kube-system")
-
-
 def _lease(component: str) -> str:
     return f"lease/kube-system/{component}"
 
@@ -87,20 +84,14 @@ def _abandoned(topology: Topology, lease: Json, waiting: list[Candidate]) -> Ite
         details.append(f"{setting} on {oldest.node} delays every failover. The default is 15s.")
     else:
         what += f" instead of {configured}"
-    parts, command = _instances(topology, component), _show(topology, component)
-    yield Finding(
-        "lease-abandoned",
-        Weight.FAULT,
-        what,
-        parts,
-        "",
-        command,
-        details=tuple(details),
-        down=True,
-        object=_lease(component),
-        field="spec.holderIdentity",
-        actual=lease["identity"],
-    )
+    finding = _held(topology, component, lease, "lease-abandoned", what)
+    yield replace(finding, parts=_instances(topology, component), details=tuple(details), down=True)
+
+
+def _held(topology: Topology, component: str, lease: Json, id_: str, what: str) -> Finding:
+    """Return a fault of the holder of a component's Lease."""
+    finding = about_object(topology, _lease(component), id_, Weight.FAULT, what, [Part(component)])
+    return replace(finding, field="spec.holderIdentity", actual=lease["identity"])
 
 
 def _foreign_holder(
@@ -116,19 +107,8 @@ def _foreign_holder(
         f"spec.holderIdentity of Lease kube-system/{component} is {lease['identity']}, "
         "which is not on a control-plane node, so the instances there are idle"
     )
-    command = _show(topology, component)
-    finding = Finding(
-        "lease-foreign-holder",
-        Weight.DEFECT,
-        what,
-        (Part(component),),
-        "",
-        command,
-        outlook="",
-        object=_lease(component),
-        field="spec.holderIdentity",
-        actual=lease["identity"],
-    )
+    held = _held(topology, component, lease, "lease-foreign-holder", what)
+    finding = replace(held, weight=Weight.DEFECT, outlook="")
     backlog = (observation.api or ApiFacts()).backlog or ()
     yield (
         finding if any(item["component"] == component for item in backlog) else finding.as_warning()

@@ -50,7 +50,10 @@ def _deleted_snapshots(view: NodeView) -> Iterator[Finding]:
 
 def _inherited_proxy(view: NodeView) -> Iterator[Finding]:
     """Yield a proxy for the API. systemd can pass one on that no file of the kubelet names."""
-    errors = upstream_errors.recent(view.facts.components[KUBELET], view.facts.time)
+    kubelet = view.facts.components[KUBELET]
+    if not any("proxyconnect" in line for _, line in kubelet.log or ()):  # a cheap test first
+        return
+    errors = upstream_errors.recent(kubelet, view.facts.time)
     if not any(re.search(r'/apis?/\S+": proxyconnect', line) for line in errors):
         return
     yield view.finding(

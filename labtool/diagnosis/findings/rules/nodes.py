@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import replace
+from functools import partial
 
 from labtool.console import summarize
 from labtool.diagnosis.commands import kubectl
 from labtool.diagnosis.facts.model import API, KUBELET, SCHEDULER, Part
-from labtool.diagnosis.findings.model import Finding, Weight
+from labtool.diagnosis.findings.model import Finding, Weight, about_object
 from labtool.diagnosis.workloads.names import is_condition_taint
 from labtool.model import Json
 from labtool.model.plan.node import Node
@@ -29,47 +30,28 @@ def findings(topology: Topology, nodes: dict[str, Json]) -> Iterator[Finding]:
 
 def _registration(topology: Topology, node: Node, registered: Json | None) -> Iterator[Finding]:
     name, kubelet = node.name, Part(KUBELET, node.name)
-    command = kubectl(topology, f"get node {name} -o yaml")
+    differs = partial(about_object, topology, f"node/{name}", weight=Weight.CHANGE)
     if registered is None:
         if topology.expects(node):
             what = f"the Node {name} was deleted, and a kubelet registers only when it starts"
-            yield Finding(
-                "node-unregistered",
-                Weight.CHANGE,
-                what,
-                (kubelet,),
-                name,
-                command,
-                (f"nodes {name} not found",),
-                object=f"node/{name}",
-            )
+            terms = (f"nodes {name} not found",)
+            yield differs("node-unregistered", what=what, parts=[kubelet], terms=terms)
         return
     if not registered["pod_cidrs"] and topology.pod_network:
-        what, plugin = f"Node {name} has no pod CIDR", Part(topology.pod_network, name)
-        yield Finding(
+        yield differs(
             "node-pod-cidr-missing",
-            Weight.CHANGE,
-            what,
-            (plugin,),
-            name,
-            command,
-            ("pod cidr",),
+            what=f"Node {name} has no pod CIDR",
+            parts=[Part(topology.pod_network, name)],
+            terms=("pod cidr",),
             is_state=True,
-            object=f"node/{name}",
         )
     if (addresses := registered["addresses"]) and node.address not in addresses:
-        what = f"Node {name} reports the address {addresses[0]}, not {node.address}"
-        parts = (kubelet, Part(API))
-        yield Finding(
+        yield differs(
             "node-address-differs",
-            Weight.CHANGE,
-            what,
-            parts,
-            name,
-            command,
-            (addresses[0],),
+            what=f"Node {name} reports the address {addresses[0]}, not {node.address}",
+            parts=[kubelet, Part(API)],
+            terms=(addresses[0],),
             is_state=True,
-            object=f"node/{name}",
             actual=addresses[0],
             expected=node.address,
         )

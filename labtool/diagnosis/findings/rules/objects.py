@@ -5,16 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
-from labtool.console import shell_word
-from labtool.diagnosis.commands import kubectl
 from labtool.diagnosis.facts import kubeadm_facts
-from labtool.diagnosis.facts.corrections import (
-    restores_value,
-)
+from labtool.diagnosis.facts.corrections import restores_value
 from labtool.diagnosis.facts.model import API, DNS, KUBEADM, PROXY, Part
 from labtool.diagnosis.facts.observation import Observation
 from labtool.diagnosis.facts.parsing import Edit, edits, mapping
-from labtool.diagnosis.findings.model import Finding, Weight
+from labtool.diagnosis.findings.model import Finding, Weight, about_object
 from labtool.diagnosis.findings.rules import config_maps
 from labtool.diagnosis.findings.rules.credentials import kubelet_client_has_group
 from labtool.model import Json
@@ -46,35 +42,28 @@ def _relevant_objects(observation: Observation, objects: list[Json]) -> Iterator
 
 
 def _object(topology: Topology, managed: Json) -> Iterator[Finding]:
-    kind, _, qualified = managed["name"].partition("/")
-    namespace, _, name = qualified.rpartition("/")
-    where, parts = f"{kind} {qualified}", owners(topology, managed["name"])
-    namespace_option = f" -n {namespace}" if namespace else ""
-    command = kubectl(topology, f"get {kind} {shell_word(name)} -o yaml{namespace_option}")
+    full_name = managed["name"]
+    kind, name = full_name.partition("/")[0], full_name.rpartition("/")[2]
+    where, parts = full_name.replace("/", " ", 1), owners(topology, full_name)
+    changed = about_object(topology, full_name, "object-changed", Weight.CHANGE, "", parts)
     if managed["deleted"]:
         weight = Weight.CHANGE if parts == (Part(KUBEADM),) else Weight.DEFECT
         if name == _KUBELET_BINDING:
             parts = (Part(API),)
-        terms = _deletion_terms(kind, name)
         is_plugin = parts == (Part(topology.pod_network),) and not topology.configures_cluster
         if is_plugin and kind == "daemonset":  # its other objects then do not matter
             weight = Weight.FAULT
-        yield Finding(
-            "object-deleted",
-            weight,
-            f"{where} was deleted",
-            parts,
-            "",
-            command,
-            terms,
+        yield replace(
+            changed,
+            id="object-deleted",
+            weight=weight,
+            what=f"{where} was deleted",
+            parts=parts,
+            terms=_deletion_terms(kind, name),
             outlook="",
-            object=managed["name"],
             advice=_how_to_recreate(topology, parts),
         )
-    changed = Finding(
-        "object-changed", Weight.CHANGE, "", parts, "", command, age=managed.get("age")
-    )
-    yield from _changes(topology, managed, where, replace(changed, object=managed["name"]))
+    yield from _changes(topology, managed, where, replace(changed, age=managed.get("age")))
 
 
 def _changes(topology: Topology, managed: Json, where: str, base: Finding) -> Iterator[Finding]:

@@ -115,7 +115,7 @@ def _sandbox_error(view: NodeView) -> Iterator[Finding]:
     """Yield the state that the CNI plugin sets up only when it starts, if a new pod fails on it."""
     plugin, api = view.topology.pod_network, view.observation.api
     error = ((api and api.sandbox_errors) or {}).get(view.name, "")
-    if view.facts.uptime(plugin) <= _SETTLE_SECONDS:
+    if not error or view.facts.uptime(plugin) <= _SETTLE_SECONDS:
         return
     affects = [plugin, view.runtime]
     subnet_file = view.topology.cni.subnet_file
@@ -157,6 +157,8 @@ def missing_pod_routes(views: Sequence[NodeView]) -> Iterator[Finding]:
     if overlapping := list(_overlapping_cidrs(views)):
         yield from overlapping
         return
+    if not views[0].topology.cni.tunnel:  # nodes send only Flannel's routes
+        return
     plugin = views[0].topology.pod_network
     cidrs = sorted((c for c, view in owners.items() if view.facts.process(plugin)), key=_position)
     positions = list(map(_position, cidrs))
@@ -189,7 +191,9 @@ def _unrouted(positions: Sequence[tuple[int, int, int]], routes: Iterable[Json])
         network = _network(route["dst"])
         kind = network.version, route.get("each", network.prefixlen)
         first = bisect.bisect_left(positions, (*kind, int(network.network_address)))
-        spans.append((first, bisect.bisect_right(positions, (*kind, int(network[-1])))))
+        spans.append(
+            (first, bisect.bisect_right(positions, (*kind, int(network.broadcast_address))))
+        )
     routed_until = 0
     for first, end in (*sorted(spans), (len(positions), 0)):
         yield from range(routed_until, first)

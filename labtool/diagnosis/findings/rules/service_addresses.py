@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-import ipaddress
 from collections.abc import Iterator, Sequence
-from contextlib import suppress
 
 from labtool.diagnosis import commands
+from labtool.diagnosis.facts.flows import is_within
 from labtool.diagnosis.facts.model import DNS, KUBELET, Part
 from labtool.diagnosis.findings.model import Finding, Weight
 from labtool.diagnosis.findings.node_view import NodeView
@@ -28,7 +27,7 @@ def findings(views: Sequence[NodeView]) -> Iterator[Finding]:
     actual = next(named, "") if topology.configures_cluster else topology.dns_address
     service = services.get(actual)
     is_served = address in services or any(kubelet.has_address(address) for kubelet in kubelets)
-    if not service or is_served or not _is_in(address, topology.service_cidr):
+    if not service or is_served or not is_within(address, topology.service_cidr):
         return
     if address not in _stored_addresses(view):
         return  # the kubelets were edited, and not the Service
@@ -58,10 +57,3 @@ def _stored_addresses(view: NodeView) -> list[str]:
         return [view.topology.dns_address]
     addresses = view.stored.get("kubelet", {}).get("clusterDNS")
     return addresses if isinstance(addresses, list) else []
-
-
-def _is_in(address: str, cidrs: str) -> bool:
-    with suppress(ValueError):
-        networks = (ipaddress.ip_network(cidr, strict=False) for cidr in cidrs.split(","))
-        return any(ipaddress.ip_address(address) in network for network in networks)
-    return False

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from labtool.diagnosis.facts.corrections import Lines
 from labtool.diagnosis.facts.model import ETCD, KUBELET
 from labtool.diagnosis.facts.parsing import Edit
-from labtool.diagnosis.findings.model import Finding, Weight
+from labtool.diagnosis.findings.model import Finding
 from labtool.diagnosis.findings.node_view import NodeView
 from labtool.node_scripts.redaction import MARK
 from labtool.node_scripts.unit_commands import environment_variables
@@ -22,15 +22,7 @@ def findings(view: NodeView) -> Iterator[Finding]:
     """Yield the files that a unit needs, and that do not exist."""
     for path, component in view.unit_files.items():
         if view.facts.paths.get(path) == "absent" and _is_required(view, path):
-            yield view.finding(
-                "file-missing",
-                Weight.DEFECT,
-                f"{path} on {view.name} is missing",
-                [component],
-                f"ls -l {path}",
-                terms=(path, "environment files"),
-                file=path,
-            )
+            yield view.missing_file(path, [component], (path, "environment files"))
         elif component == ETCD:
             yield from _missing_inputs(view, path)
 
@@ -49,18 +41,7 @@ def _missing_inputs(view: NodeView, file: str) -> Iterator[Finding]:
     inputs = {path: name for name, path in variables.items() if _INPUT_VARIABLE.fullmatch(name)}
     for path, name in inputs.items():
         if view.facts.paths.get(path) == "absent":
-            what = f"{name} in {file} on {view.name} names {path}, which does not exist"
-            yield view.finding(
-                "input-missing",
-                Weight.DEFECT,
-                what,
-                [ETCD],
-                f"ls -l {path}",
-                terms=(path,),
-                file=file,
-                field=name,
-                actual=path,
-            )
+            yield view.missing_input(file, name, path, [ETCD])
 
 
 def etcd_variable_edits(expected: str, actual: str) -> Iterator[Edit]:
