@@ -78,7 +78,7 @@ PLANNERS: dict[str, Planner] = {
     "proxy-node-name": settings.correct,
     "resolver-loop": settings.remove_name_server,
     "scheduler-default-profile": settings.correct,
-    "setting-changed": settings.revert,
+    "setting-changed": files.revert,
     "static-pod-outdated": host.restart_static_pod,
     "static-pod-path": settings.correct_kubelet,
     "tunnel-mac": network.restart_plugin,

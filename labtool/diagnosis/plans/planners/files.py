@@ -5,6 +5,7 @@ from __future__ import annotations
 import posixpath
 import re
 from collections.abc import Iterator
+from dataclasses import replace
 
 import yaml
 
@@ -55,6 +56,18 @@ def restore(view: NodeView, path: str) -> list[Item]:
     if kubespray.renders(view, path):
         raise kubespray.needs_run(path, "--limit", view.node.machine)
     raise NoRepairError(f"the right content of {path} is unknown. Write it, or use a backup")
+
+
+def revert(context: Context, view: NodeView, finding: Finding) -> Iterator[Item]:
+    """Undo an edit. If it overwrote the file with this one setting, restore the whole file."""
+    path = finding.file
+    has_lost = any(not edit.actual for edit in settings.edits_beside(context, finding))
+    lines = re.findall(r"(?m)^\s*[^\s#]", settings.current_text(view, path))
+    if has_lost and len(lines) == 1 and not finding.expected and not finding.object:
+        for item in restore(view, path):
+            yield replace(item, before=None) if isinstance(item, actions.WriteFile) else item
+    else:
+        yield from settings.revert(context, view, finding)
 
 
 def restore_named(_context: Context, view: NodeView, finding: Finding) -> Iterator[Item]:

@@ -53,7 +53,7 @@ def revert(context: Context, view: NodeView, finding: Finding) -> Iterator[Item]
         as_own = other.actual.replace(context.view(other.node).node.address, view.node.address)
         if finding.field and other.node != finding.node and as_own != finding.actual:
             raise NoRepairError(f"{other.node} has yet another value, so decide which one is right")
-    edits = [edit for edit in _edits(context, finding) if edit is not finding]
+    edits = [edit for edit in edits_beside(context, finding) if edit is not finding]
     selectors = [edit for edit in edits if _selects(edit, finding)]
     coupled = [edit for edit in edits if _are_coupled(edit, finding)]
     coupled += _rejected_with(finding, edits, context.errors)
@@ -63,7 +63,7 @@ def revert(context: Context, view: NodeView, finding: Finding) -> Iterator[Item]
 
 def reverted(context: Context, finding: Finding, value: str) -> list[Item]:
     """Return the corrections that undo the edit which replaced another value with this one."""
-    edits = (edit for edit in _edits(context, finding) if restores_value(edit.correction))
+    edits = (edit for edit in edits_beside(context, finding) if restores_value(edit.correction))
     view = context.view(finding.node)
     return [
         item for edit in edits if _introduced(edit, value) for item in correct(context, view, edit)
@@ -160,8 +160,8 @@ def current_text(view: NodeView, path: str) -> str:
     return view.facts.text(path) or redact_file(path, edited)
 
 
-def _edits(context: Context, finding: Finding) -> list[Finding]:
-    """Return the edits of the file or key that a finding is about."""
+def edits_beside(context: Context, finding: Finding) -> list[Finding]:
+    """Return all edits of the file or key that a finding is about."""
 
     def place(one: Finding) -> tuple[str, ...]:
         return one.node, one.file, one.object and f"{one.object} {one.field}"

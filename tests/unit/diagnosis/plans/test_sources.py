@@ -123,3 +123,9 @@ def test_worker_gets_the_host_entry_and_drop_in_of_the_working_nodes():
         (drop_in, None),
         ("/etc/hosts", Lines((), ("10.0.0.6 api.example",))),
     ]
+
+
+def test_file_that_was_overwritten_with_one_setting_gets_its_other_settings_back():
+    recording = Recording.load(DIRECTORY / f"containerd-cri-disabled{SUFFIX}")
+    (cause,) = recording.diagnoses()["status"].causes
+    assert "/var/lib/labtool/containerd.json" in cause.repair.script
