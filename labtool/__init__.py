@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 from labtool.errors import LabtoolError
 
 __all__ = ["Lab", "LabtoolError"]
-__version__ = "0.6.0"
+__version__ = "0.7.0.dev0"
 
 if TYPE_CHECKING:
     from labtool.api.lab import Lab

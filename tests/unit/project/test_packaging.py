@@ -80,10 +80,12 @@ def test_ansible_galaxy_builds_a_complete_collection(project: Path, tmp_path: Pa
         return process.run([sys.executable, "-m", "ansible", *args], env=env, cwd=cwd).stdout
 
     ansible("galaxy", "collection", "build", f"--output-path={tmp_path}", cwd=project)
-    ansible("galaxy", "collection", "install", "--offline", f"labtool-node-{__version__}.tar.gz")
+    # A collection has a semantic version, which writes 1.0.0.dev0 as 1.0.0-dev0.
+    built = f"labtool-node-{__version__.replace('.dev', '-dev')}.tar.gz"
+    ansible("galaxy", "collection", "install", "--offline", built)
     installed = tmp_path / "collections/ansible_collections/labtool/node"
     # ansible-galaxy reads this path in the archive, where it cannot follow a link to a directory.
-    with tarfile.open(tmp_path / f"labtool-node-{__version__}.tar.gz") as archive:
+    with tarfile.open(tmp_path / built) as archive:
         assert b"requires_ansible" in archive.extractfile("meta/runtime.yml").read()
 
     def files(root: Path) -> set[Path]:
