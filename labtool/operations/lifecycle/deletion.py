@@ -26,9 +26,14 @@ def delete(
         providers: every provider that may hold resources of the lab.
         console: receives progress.
         forget: do not reset SSH hosts, because they no longer exist.
+
+    Raises:
+        NewerFormatError: a later release wrote the lab, so this one cannot reset its hosts or tell
+            which of its files to keep.
     """
     from labtool.model.kubeconfig import user_config  # noqa: PLC0415 - slow to import
 
+    lab.reject_newer(name)
     with operations.lock(name, operations.ALL_KINDS), console.step(f"Delete {name}") as step:
         remote = next((t for t in lab.known() if t.name == name and not t.owns_nodes), None)
         if remote and not forget:

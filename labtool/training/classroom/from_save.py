@@ -16,6 +16,7 @@ import shutil
 import tarfile
 import tempfile
 from contextlib import closing
+from dataclasses import replace
 from pathlib import Path, PurePosixPath
 from typing import Any
 
@@ -24,6 +25,7 @@ from labtool.clients.kube import json_client
 from labtool.clients.kube.json_client import message_of, resource_path
 from labtool.console import Console
 from labtool.errors import ProviderError, UsageError
+from labtool.model.pki import encryption
 from labtool.model.plan.node import Node
 from labtool.model.plan.planning import plan
 from labtool.model.plan.topology import Topology
@@ -195,10 +197,10 @@ def _extract_database(directory: Path, topology: Topology, target: Path) -> None
         raise UsageError(f"the save has no etcd database in /{_DATABASE}")
     state = directory / catalog.STATE_ARCHIVE
     # The service account key is left out, so that the tokens of the saved lab are not accepted.
-    keys = {"encryption_key": json.loads(read_member(state, _SECRETS))["encryption_key"]}
+    keys = snapshot_keys.Keys(json.loads(read_member(state, _SECRETS))["encryption_key"])
     if added := read_member(state, _ADDED_KEYS):
-        keys["added"] = json.loads(added)
-    paths.write_private(snapshot_keys.key_file(target), json.dumps(keys).encode())
+        keys = replace(keys, added=encryption.from_json(json.loads(added)))
+    snapshot_keys.save(target, keys)
 
 
 def _delete_foreign_tokens(topology: Topology) -> None:

@@ -42,7 +42,12 @@ def challenges_file(lab: str) -> Path:
 
 
 def started_challenges(lab: str = "") -> list[ChallengeRun]:
-    """Return the challenges that were started, oldest first. Damaged lines are skipped."""
+    """Return the challenges that were started, oldest first. Damaged lines are skipped.
+
+    Raises:
+        NewerFormatError: a later release wrote the progress, whose version covers this file.
+    """
+    solved(lab)
     try:
         text = challenges_file(lab).read_text("utf-8", "replace")
     except OSError:

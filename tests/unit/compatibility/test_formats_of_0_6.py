@@ -1,8 +1,8 @@
 """Tests that this version reads the state of labtool 0.6, and rejects that of a later release.
 
-The functions of commit dd723b6c wrote `tests/released/0.6/state/`. Never regenerate it. The tokens
-and the paths are placeholders, and the save has no archives. The lab `fields` has an interrupted
-upgrade, and the student of `k8s-1` is taking an exam.
+The functions of commit dd723b6c wrote `state/` and `snapshot.db.keys` in `tests/released/0.6/`.
+Never regenerate them. The keys, tokens and paths are placeholders, and the save has no archives.
+The lab `fields` has an interrupted upgrade, and the student of `k8s-1` is taking an exam.
 """
 
 from __future__ import annotations
@@ -10,15 +10,19 @@ from __future__ import annotations
 import json
 import shutil
 from dataclasses import asdict
+from pathlib import Path
 
 import pytest
 
 from labtool import cli, paths
 from labtool.console import Console
 from labtool.errors import NewerFormatError
+from labtool.model.pki import encryption
 from labtool.model.spec import lab_yaml
 from labtool.model.state import lab, operations
-from labtool.operations.lifecycle import target
+from labtool.operations.etcd.backup import snapshot_keys
+from labtool.operations.lifecycle import deletion, target
+from labtool.operations.reproduce import record as lab_contents
 from labtool.operations.saves import catalog, restore
 from labtool.operations.upgrade.record import Record
 from labtool.training.classroom import record
@@ -35,6 +39,7 @@ QUIET = Console(quiet=True)
 @pytest.fixture(autouse=True)
 def _state_directory():
     shutil.copytree(FILES, paths.state_dir())
+    shutil.copy(FILES.with_name("snapshot.db.keys"), paths.state_dir())
     for file in paths.state_dir().rglob("*.json"):
         file.write_text(file.read_text().replace("/srv/state", str(paths.state_dir())))
 
@@ -44,7 +49,12 @@ def stored(name):
 
 
 def contents():
-    return {file: file.read_bytes() for file in paths.state_dir().rglob("*.json")}
+    files = filter(Path.is_file, paths.state_dir().rglob("*"))
+    return {file: file.read_bytes() for file in files if file.suffix != ".lock"}
+
+
+def keys_of_snapshot():
+    return snapshot_keys.read(paths.state_dir() / "snapshot.db")
 
 
 def test_repeating_create_with_the_stored_settings_changes_nothing():
@@ -82,6 +92,25 @@ def test_progress_and_scores_are_kept():
     assert (score["lab"], score["per_cent"]) == ("k8s-1", 66)
 
 
+def test_challenge_history_is_kept():
+    progress.record_challenge(progress.ChallengeRun("ch1-zyny-n", 60), "")
+    assert progress.started_challenges() == [("ch1-01dg-h", 240, 1), ("ch1-zyny-n", 60, 0)]
+
+
+def test_lab_and_its_snapshot_keep_their_encryption_keys():
+    store, saved = lab.pki_store(lab.find("fields")), keys_of_snapshot()
+    assert store.secrets == stored("labs/fields/pki/secrets.json")
+    assert store.encryption_keys() == [saved.encryption_key]
+    added = encryption.load(store.directory)
+    assert (added.writer.name, added.resources) == ("mine", ("configmaps",))
+    assert (saved.added.keys, saved.added.resources) == ((added.writer,), added.resources)
+
+
+def test_record_of_the_labs_contents_keeps_every_field():
+    lock = lab_contents.read(lab.find("fields"))
+    assert_keeps(lock.model_dump(mode="json"), stored("labs/fields/contents.json"))
+
+
 def upgrade_lock():
     with operations.lock("fields"):
         pass
@@ -94,6 +123,13 @@ USES = {
     "store the lab": (LAB, lambda: lab.save(plan(name="fields"))),
     "create": (LAB, lambda: target.resolve(lab_yaml.build({"name": "fields"}), QUIET)),
     "load": (LAB, lambda: restore.load(catalog.find("fields", "start"), QUIET)),
+    "delete": (LAB, lambda: deletion.delete("fields", [], QUIET)),
+    "contents": ("labs/fields/contents.json", lambda: lab_contents.update(lab.find("fields"))),
+    "snapshot keys": ("snapshot.db.keys", keys_of_snapshot),
+    "challenges": (
+        "scenarios.json",
+        lambda: progress.record_challenge(progress.ChallengeRun("ch1-01dg-h"), ""),
+    ),
     "operation": ("labs/fields/upgrade.json", upgrade_lock),
     "save": ("saves/fields/start/save.json", lambda: catalog.find("fields", "start")),
     "class": ("classes/k8s/class.json", lambda: record.update_fields("k8s", origin="x")),
@@ -106,7 +142,7 @@ USES = {
 
 def make_newer(pattern):
     (file,) = paths.state_dir().glob(pattern)
-    key = "@schema" if file.name == "scenarios.json" else "schema"
+    key = {"scenarios.json": "@schema", "contents.json": "format"}.get(file.name, "schema")
     file.write_text(json.dumps(json.loads(file.read_bytes()) | {key: 99}))
 
 

@@ -19,16 +19,26 @@ from nacl.secret import SecretBox
 
 from labtool.clients.etcd.client import LONG_SECONDS, Client, prefix_range
 from labtool.errors import LabtoolError, UsageError
+from labtool.model import Json
+from labtool.model.formats import Format
 from labtool.model.pki import encryption
 from labtool.model.plan.topology import Topology
 from labtool.model.state import lab
-from labtool.paths import write_private
 
 # The prefix that the API server writes with the configuration in templates/control_plane.
 _CIPHERTEXT_PREFIX = b"k8s:enc:secretbox:v1:key1:"
 _SECRETS = "/registry/secrets/"
 # The CA that pods trust. Protobuf stores its PEM text unchanged.
 _ROOT_CA = "/registry/configmaps/kube-system/kube-root-ca.crt"
+
+
+def _complete_fields(keys: Json) -> None:
+    """Add the fields that labtool 0.1 did not write. A copy of secrets.json lacks them too."""
+    keys.setdefault("service_account_keys", "")
+    keys.setdefault("added", {"keys": [], "resources": [], "writer": None, "kms": False})
+
+
+_FORMAT = Format(migrations=(_complete_fields,))
 
 
 @dataclass(frozen=True, slots=True)
@@ -57,8 +67,13 @@ def write(topology: Topology, snapshot: Path, nodes: encryption.OnNodes) -> Path
     account_keys = store.service_account().certificate.decode()
     lab_key = store.secrets["encryption_key"]
     added = encryption.combined(lab_key, (encryption.load(store.directory), *nodes.added))
-    _write(key_file(snapshot), Keys(lab_key, account_keys, added))
+    save(snapshot, Keys(lab_key, account_keys, added))
     return key_file(snapshot)
+
+
+def save(snapshot: Path, keys: Keys) -> None:
+    """Write a snapshot's key file."""
+    _FORMAT.write(key_file(snapshot), asdict(keys))
 
 
 def read(snapshot: Path) -> Keys | None:
@@ -79,12 +94,10 @@ def read(snapshot: Path) -> Keys | None:
 def parse(data: bytes, file: Path) -> Keys:
     """Return the keys in the content of a key file, or raise a UsageError."""
     try:
-        content = json.loads(data.decode(errors="replace"))
+        content = _FORMAT.load(json.loads(data.decode(errors="replace")), file)
         base64.b64decode(content["encryption_key"], validate=True)
-        added = (
-            encryption.from_json(content["added"]) if "added" in content else encryption.Config()
-        )
-        return Keys(content["encryption_key"], content.get("service_account_keys", ""), added)
+        added = encryption.from_json(content["added"])
+        return Keys(content["encryption_key"], content["service_account_keys"], added)
     except (ValueError, KeyError, TypeError) as error:
         raise UsageError(f"{file} is not a valid snapshot key file: {error!r}") from error
 
@@ -132,7 +145,7 @@ def require(
     lacks_key = any(needed - set(config.keys) for config in nodes.active)
     lacks_resource = any(resources - set(config.resources) for config in nodes.active)
     if matching_key != current_key or lacks_key or lacks_resource:
-        _write(key_file(saved_copy), Keys(matching_key, supplied.service_account_keys, added))
+        save(saved_copy, Keys(matching_key, supplied.service_account_keys, added))
 
 
 def adopt(topology: Topology, saved_copy: Path) -> bool:
@@ -178,7 +191,3 @@ def _decrypts(key: str, ciphertexts: Iterable[bytes]) -> bool:
     except CryptoError:
         return False
     return True
-
-
-def _write(file: Path, keys: Keys) -> None:
-    write_private(file, json.dumps(asdict(keys), indent=1).encode())
