@@ -87,27 +87,36 @@ class Cluster:
         """Make the node's manifests the baseline."""
         write_private(self._baseline, self._manifests().encode())
 
+    def ensure_baseline(self) -> None:
+        """Give a lab of labtool 0.1, which stored none, the baseline in kubectl's annotations.
+
+        The node's manifests cannot serve, because the roles have already replaced them.
+
+        Raises:
+            LabtoolError: the objects could not be read.
+        """
+        if self._baseline.exists():
+            return
+        manifests = _parse(self._manifests())
+        live = self._live(manifests)
+        applied = manifests | {n: _last_applied(obj) or manifests[n] for n, obj in live.items()}
+        text = yaml.safe_dump_all(applied.values(), sort_keys=False)
+        write_private(self._baseline, text.encode())
+
     def snapshot(self) -> dict[str, Object]:
         """Return the existing objects of the node's manifests, without their status."""
         result = self.kubectl("get", "-R", "-f", MANIFESTS, "-ojson", "--ignore-not-found")
         return {name: _portable(obj) for name, obj in _parse_output(result.output).items()}
 
     def compare(self) -> dict[str, Managed]:
-        """Compare every managed object with the baseline.
+        """Compare every managed object with the baseline, or else with the node's manifests.
 
         Raises:
             LabtoolError: the objects could not be read.
         """
         recorded = self._baseline.exists()
         applied = _parse(self._baseline.read_text("utf-8") if recorded else self._manifests())
-        result = self.kubectl(
-            "get", "-f-", "-ojson", "--ignore-not-found", objects=applied.values()
-        )
-        if "no matches for kind" not in result.error:  # a deleted CRD takes its objects with it
-            _require(result, "read the managed objects")
-        live = {name: obj for name, obj in _parse_output(result.output).items() if name in applied}
-        if not recorded:  # as after a lost state directory, or until the first complete create
-            applied |= {name: _last_applied(obj) or applied[name] for name, obj in live.items()}
+        live = self._live(applied)
         # A dry run adds defaults and normalizes values, so any remaining difference is an edit.
         dry_run = ("replace", "-f-", "-ojson", "--dry-run=server", "--validate=false")
         existing = [applied[name] for name in live]
@@ -166,6 +175,16 @@ class Cluster:
             self._write(f"{directory}/crds.json", _stream(crds))
         if others:
             self._write(f"{directory}/objects.json", _stream(others))
+
+    def _live(self, manifests: dict[str, Object]) -> dict[str, Object]:
+        """Return those objects of the manifests that exist."""
+        result = self.kubectl(
+            "get", "-f-", "-ojson", "--ignore-not-found", objects=manifests.values()
+        )
+        if "no matches for kind" not in result.error:  # a deleted CRD takes its objects with it
+            _require(result, "read the managed objects")
+        listed = _parse_output(result.output)
+        return {name: obj for name, obj in listed.items() if name in manifests}
 
     def _manifests(self) -> str:
         return _require(self._run(["sh", "-c", _READ_MANIFESTS], b""), f"read {MANIFESTS}")

@@ -111,7 +111,7 @@ class _Migration:
             backed_up  an interrupted migration has yet to restore its files
         """
         provider, old_topology = self.provider, journal.with_pending_nodes(self.stored)
-        current = provider.host_access(old_topology)
+        current = current_access(old_topology, provider)
         states = self._stop_paused_nodes(old_topology)
         target = _without_ports_in_use(journal.with_pending_nodes(self.topology), current)
         wanted = {node.name: HostAccess.planned(target, node) for node in target.nodes}
@@ -125,8 +125,8 @@ class _Migration:
             not_serving |= changed
         if changed:
             self._require_startable(current, wanted, states, backed_up)
-            # Older containers do not record their ports and mounts, which are then read from the
-            # network's label. So a missing network must be recreated from the old topology.
+            # `current_access` may read the network's label, so a missing network must be
+            # recreated from the old topology.
             provider.connect(old_topology)
         if self.postpone_unmounts:
             only_lose_mounts = {n for n in changed if wanted[n].mounts < current[n].mounts}
@@ -267,6 +267,18 @@ class _Migration:
                         raise
             shutil.rmtree(self._directory)
             step.update(", ".join(node.name for node in nodes))
+
+
+def current_access(topology: Topology, provider: DockerProvider) -> dict[str, HostAccess]:
+    """Return the ports and mounts of each existing container, by node name.
+
+    A container of labtool 0.2 or earlier records none, and has those that its lab was created with.
+    """
+    return {
+        name: access
+        or HostAccess.planned(provider.original(topology) or topology, topology.node(name))
+        for name, access in provider.host_access(topology).items()
+    }
 
 
 def _without_ports_in_use(topology: Topology, current: Mapping[str, HostAccess]) -> Topology:

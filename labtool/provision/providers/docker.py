@@ -211,21 +211,17 @@ class DockerProvider:
             and int(c["Labels"].get(LABEL_ISOLATION, 0)) < docker_isolation.REVISION
         }
 
-    def host_access(self, topology: Topology) -> dict[str, HostAccess]:
-        """Return the ports and mounts of each existing container, by node name."""
+    def host_access(self, topology: Topology) -> dict[str, HostAccess | None]:
+        """Return the ports and mounts that each existing container records, by node name."""
         labels = {c["Labels"].get(LABEL_NODE): c["Labels"] for c in self._containers(topology.name)}
-        # Containers of earlier releases lack the label, and have what the lab was created with.
+        existing = [node.name for node in topology.nodes if node.name in labels]
+        recorded = {name: labels[name].get(LABEL_ACCESS) for name in existing}
+        return {name: HostAccess.read(text) if text else None for name, text in recorded.items()}
+
+    def original(self, topology: Topology) -> Topology | None:
+        """Return the topology that a lab was created with, unless its network is missing."""
         networks = self._api.networks(filters=filter_by_lab(topology.name))
-        original = Topology.read(networks[0]["Labels"][LABEL_TOPOLOGY]) if networks else None
-        access = {}
-        for node in topology.nodes:
-            if node.name not in labels:
-                continue
-            if LABEL_ACCESS in labels[node.name]:
-                access[node.name] = HostAccess.read(labels[node.name][LABEL_ACCESS])
-            else:
-                access[node.name] = HostAccess.planned(original or topology, node)
-        return access
+        return Topology.read(networks[0]["Labels"][LABEL_TOPOLOGY]) if networks else None
 
     def image_reference(self, node: Node) -> str:
         """Return the name of a container's image, or its ID if the name no longer refers to it."""

@@ -14,6 +14,7 @@ from labtool import paths
 from labtool.console import Console, Step
 from labtool.errors import ProviderError
 from labtool.model.plan.topology import Topology
+from labtool.operations.lifecycle.migrate_nodes import current_access
 from labtool.provision.host import container_exec, engine, owners
 from labtool.provision.host.endpoint import EngineError
 from labtool.provision.providers.docker import DockerProvider
@@ -391,7 +392,7 @@ def test_docker_provider_reports_ports_and_mounts_of_existing_containers(
     for container in () if labelled else fake.stored_containers.values():
         del container["Labels"][LABEL_ACCESS]
     mounts = frozenset({Bind("/etc", "/mnt/a", read_only=True)})
-    assert provider.host_access(plan("1-master-1-worker")) == {
+    assert current_access(plan("1-master-1-worker"), provider) == {
         "m1": HostAccess(frozenset(), mounts),
         "w1": HostAccess(frozenset({Port(8080, "udp", 80)}), mounts),
     }

@@ -55,6 +55,7 @@ class ActionModule(ActionBase):
         ready = self._apply(task_vars, manifests=False)
         if ready.get("failed"):
             return ready
+        cluster.ensure_baseline()
         if options.keep_edits(task_vars):
             overwritten, pending = cluster.merge(options.backups(task_vars), _PENDING)
             report = self._apply(task_vars, folder=_PENDING) if pending else {}

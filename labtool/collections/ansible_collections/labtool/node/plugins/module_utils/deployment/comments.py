@@ -46,9 +46,9 @@ def _as_deployed(row: Row, entries: dict[str, Row], *, ignore_digest: bool) -> R
         return None
     if entry["sha256"] == records.entry_for(row)["sha256"]:
         return row
-    deployed = _deployed_content(entry)
-    if deployed is None:
+    if "content" not in entry:
         return None
+    deployed = base64.b64decode(entry["content"])
 
     def compared_lines(text: bytes) -> list[bytes]:
         lines = text.splitlines() if row.get("overridden") else code_lines(text)
@@ -57,15 +57,6 @@ def _as_deployed(row: Row, entries: dict[str, Row], *, ignore_digest: bool) -> R
     if compared_lines(deployed) != compared_lines(base64.b64decode(row["content"])):
         return None
     return row | {"content": base64.b64encode(deployed).decode()}
-
-
-def _deployed_content(entry: Row) -> bytes | None:
-    """Return what the previous run rendered. The records of labtool 0.1 have only its digest."""
-    if "content" in entry:
-        return base64.b64decode(entry["content"])
-    if entry["once"] or entry["link"] or records.is_modified(entry):
-        return None
-    return Path(entry["path"]).read_bytes()
 
 
 def code_lines(text: bytes) -> list[bytes]:

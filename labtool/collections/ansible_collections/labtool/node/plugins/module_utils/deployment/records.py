@@ -29,9 +29,21 @@ RECORDS = Path("/var/lib/labtool")
 def load(role: str) -> dict[str, Any]:
     """Return a role's record, which has no files if the role was never deployed."""
     try:
-        return dict(json.loads((RECORDS / f"{role}.json").read_text(encoding="utf-8")))
+        record = dict(json.loads((RECORDS / f"{role}.json").read_text(encoding="utf-8")))
     except (OSError, ValueError):
-        return {"files": []}
+        return {"files": [], "units": [], "stale": {}}
+    _migrate(role, record)
+    return record
+
+
+def _migrate(role: str, record: dict[str, Any]) -> None:
+    """Add what labtool 0.1 did not record. The content of an edited file remains unknown."""
+    record.setdefault("stale", {})
+    if role == "pki":  # the content of keys is never recorded
+        return
+    for entry in record["files"]:
+        if not ("content" in entry or entry["once"] or entry["link"] or is_modified(entry)):
+            entry["content"] = base64.b64encode(Path(entry["path"]).read_bytes()).decode()
 
 
 def save(role: str, entries: list[Row], units: list[str], stale: dict[str, str]) -> None:

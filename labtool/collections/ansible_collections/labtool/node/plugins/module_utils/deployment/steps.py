@@ -57,7 +57,7 @@ def deploy(arguments: dict[str, Any], *, check_mode: bool, diff: bool = False) -
     if kubelet_stopped:
         commands.systemctl("start", "kubelet.service")
     started, stale = _record_and_start_units(
-        arguments, edits.entries, pending, record.get("stale", {}), check_mode=check_mode
+        arguments, edits.entries, pending, record["stale"], check_mode=check_mode
     )
 
     changed_units = list(dict.fromkeys([*disabled, *started]))
