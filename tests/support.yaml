@@ -55,6 +55,9 @@ Installation:
   A lab with an add-on directory, a save, a class with hosts and course progress from labtool 0.5:
     feature: labtool-0.5
     limits: "`1-node`, and one host, which is a set of namespaces"
+  A lab, a save, a class, progress and an observation from labtool 0.6:
+    feature: labtool-0.6
+    limits: "`1-node`, and a class of one student"
 Binaries:
   Release downloads, mirrors and proxies:
     feature: downloads

@@ -81,6 +81,24 @@ def old_cli(cli: CommandLine, tmp_path_factory: pytest.TempPathFactory) -> Comma
     return CommandLine(cli.home, cli.cache, command)
 
 
+def test_lab_from_the_first_release_is_updated_once_and_keeps_its_edits(
+    labs: Labs, old_cli: CommandLine
+) -> None:
+    old_lab = labs.create("1-node", "first", cli=old_cli, timeout=900)
+    lab = Lab(labs.cli, old_lab.name, old_lab.create_args, old_lab.created)
+    earlier_releases.edit_by_hand(lab)
+    assert "host isolation" in lab.run("start", timeout=600).err
+    earlier_releases.assert_edits_kept(lab)
+    assert not (lab.state / "applied.yaml").exists()
+    lab.cli.run("addon", "add", lab.name, "storage", timeout=900)
+    assert (lab.state / "applied.yaml").exists()
+    containers = lab.machines()
+    lab.run("start")
+    assert lab.machines() == containers
+    earlier_releases.assert_edits_kept(lab)
+    lab.delete()
+
+
 def test_current_commands_work_on_a_lab_from_an_earlier_release(
     labs: Labs, old_cli: CommandLine
 ) -> None:

@@ -55,6 +55,23 @@ def offline_with_bundle(old_lab: Lab, cli: CommandLine, directory: Path) -> Comm
     return offline
 
 
+def edit_by_hand(lab: Lab) -> None:
+    """Change a deployed file and a managed object, and add a file and an object."""
+    lab.script("m1", "echo '# mine' >>/etc/containerd/config.toml; echo notes >/root/mine")
+    lab.kubectl("create", "configmap", "mine")
+    lab.kubectl("-n", "kube-system", "set", "env", "deployment/coredns", "MINE=1")
+    lab.kubectl("-n", "kube-system", "rollout", "status", "deployment/coredns")
+
+
+def assert_edits_kept(lab: Lab) -> None:
+    """Assert that the changes of `edit_by_hand` exist, and that `diff` knows them as edits."""
+    assert lab.script("m1", "tail -qn1 /etc/containerd/config.toml /root/mine") == "# mine\nnotes\n"
+    lab.kubectl("get", "configmap", "mine")
+    differences = lab.run("diff", code=1).out
+    assert "/etc/containerd/config.toml" in differences
+    assert "MINE" in differences
+
+
 def write_scenario(directory, title, steps):
     """Write a course's scenario. A step passes if the file of its name exists in /root."""
     directory.mkdir(parents=True, exist_ok=True)
