@@ -127,7 +127,7 @@ case("surge", "ds/web", "holds 18002/TCP on m1", SURGING, is_rollout=True)
 case("taken", WEB, "in use: pod taken/web-", TWO_PODS, has_command=False)
 case("apart", WEB, 'from "25%" to 1', workload(affinity=APART), is_rollout=True)
 case("node-label", WEB, '"linux"', workload(nodeSelector={"kubernetes.io/os": "Linux"}))
-case("scaled", WEB, "--replicas=1", workload(fields={"replicas": 0}))
+case("scaled", WEB, "scale it up", workload(fields={"replicas": 0}))
 
 # References and probes.
 SETTINGS = obj("ConfigMap", "settings", data={"db-url": "a"})

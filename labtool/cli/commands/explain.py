@@ -242,12 +242,11 @@ def _show_link(console: Console, link: Link) -> None:
 
 
 def _details(link: Link) -> Text:
-    fix = "unless this is intended, run" if link.fix in link.fix_commands else link.fix
     lines = [
         (link.summary, "bold" if link.stops else ""),
         *((f"  {line}", "dim") for line in link.evidence),
         *((f"see: {command}", "cyan") for command in link.commands),
-        *([(f"fix: {fix}", "")] if fix else []),
+        *([(f"fix: {link.fix}", "")] if link.fix else []),
     ]
     return Text("\n").join(Text(text, style) for text, style in lines)
 

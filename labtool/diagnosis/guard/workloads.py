@@ -14,33 +14,48 @@ from labtool.diagnosis.plans.effects import Effect, Proposal, Target, Verb
 
 _POD = r"\w+:spec\.((jobTemplate\.spec\.)?template\.spec\.)?"
 _CONTAINER = rf"{_POD}(initC|c)ontainers\.\*\."
+# On a cluster with real clients, only these fields change, and only to a value that is proven.
 _SAFE = re.compile(
-    rf"""{_POD}(nodeName|nodeSelector|dnsPolicy)
-    | {_CONTAINER}(resources\..+|\w+Probe\.\w+\.(port|scheme|host))
-    | ({_POD}volumes|{_CONTAINER}env(From)?)\..+\.(configMap\w*\.name|key)
-    | (deployment|daemonset):spec\.\w+\.rollingUpdate\.max\w+
-    | service:spec\.(selector|ports\.\*\.(targetPort|protocol))
-    | ingress:(.+\.service\.(name|port)|spec\.tls\.\*\.secretName|.+ingress(ClassName|\.class))
-    | httproute:spec\.(parentRefs\.\*\.name|rules\.\*\.backendRefs\.\*\.(name|port))
-    | gateway:spec\.gatewayClassName | networkpolicy:spec\.egress\.\*
-    | persistentvolume(claim)?:(spec\.storageClassName|(spec|status)\.capacity)""",
+    rf"""{_CONTAINER}resources\..+
+    | ({_POD}volumes|{_CONTAINER}env(From)?)\..+\.configMap\w*\.(name|(items\.\*\.)?key)
+    | service:spec\.ports\.\*\.targetPort
+    | ingress:.+\.service\.port | httproute:spec\.rules\.\*\.backendRefs\.\*\.port""",
     re.VERBOSE,
 )
-# These are safe only where no real client depends on the cluster.
+_EXPOSES = "it can expose the application to other clients"
+# These are safe only on a lab, on which no real client depends. Each has its risk elsewhere.
 _ONLY_ON_LABS = {
     rf"{_CONTAINER}imagePullPolicy": (
         "the node's copy can be outdated, and the registry no longer authorizes its use"
     ),
+    rf"{_CONTAINER}\w+Probe\.\w+\.(port|scheme|host)": (
+        "the probe may be right, and keep clients from a faulty pod"
+    ),
+    rf"({_POD}volumes|{_CONTAINER}env)\..+\.secret\w*\.(items\.\*\.)?key": (
+        "it gives the pod another credential"
+    ),
+    rf"{_POD}(nodeName|nodeSelector)": "it changes which nodes may run the pods",
+    rf"{_POD}dnsPolicy": "it changes how the pods resolve every name",
+    r"(deployment|daemonset):spec\.\w+\.rollingUpdate\.max\w+": (
+        "a working pod would stop before its replacement is ready"
+    ),
+    r"service:spec\.(selector|ports\.\*\.protocol)|gateway:spec\.gatewayClassName": _EXPOSES,
+    r"ingress:(.+\.service\.name|.+ingress(ClassName|\.class))": _EXPOSES,
+    r"httproute:spec\.(parentRefs|rules\.\*\.backendRefs)\.\*\.name": _EXPOSES,
+    r"ingress:spec\.tls\.\*\.secretName": "it presents another certificate to clients",
+    r"networkpolicy:spec\.egress\.\*": "the policy may block or filter DNS on purpose",
+    r"persistentvolumeclaim:spec\.storageClassName": "the other class may keep data less safely",
+    r"persistentvolume(claim)?:(spec|status)\.capacity": "the node's disk may lack that space",
     r"horizontalpodautoscaler:spec\.scaleTargetRef\.\w+": "it can scale down that workload",
     r"\w+:spec\.replicas|node:spec\.unschedulable": "someone may have done that on purpose",
     r"poddisruptionbudget:spec\.selector\.matchLabels": "the budget can then block drains",
+    # An effect without a field creates or deletes a whole object.
+    r"(pod|job|persistentvolumeclaim):": "it deletes an object that may be in use by then",
     r"addon:": "it installs software",
 }
 _ACCESS = re.compile(
     rf"(cluster)?role\w*:.*|networkpolicy:.*|{_POD}(serviceAccountName|.+\.secret\w*\.\w*[nN]ame)"
 )
-_EXPOSES = "it can expose the application to other clients"
-_OTHER_PURPOSE = "the other port may serve another purpose, such as debugging"
 
 
 def _subject(effect: Effect) -> str:
@@ -54,8 +69,6 @@ def grants_nothing(proposal: Proposal, situation: Situation) -> Iterator[str]:
             yield "it grants access"
         if effect.to and not situation.is_lab:
             yield _EXPOSES
-        if not (proposal.is_proven or situation.is_lab):
-            yield _OTHER_PURPOSE if effect.field.lower().endswith("port") else _EXPOSES
 
 
 def _adds_dns_rule(effect: Effect) -> bool:
@@ -66,18 +79,18 @@ def _adds_dns_rule(effect: Effect) -> bool:
 
 
 def keeps_pods(proposal: Proposal, situation: Situation) -> Iterator[str]:
-    """Delete no pod's data, and leave it to the user when a pod must stop for its replacement."""
+    """Delete no pod's data, and stop no pod that may be serving real clients."""
     for effect in (effect for effect in proposal.effects if effect.target is Target.PODS):
         if effect.verb is Verb.DELETE:
             yield f"it deletes {effect.field} of {effect.name}"
         elif effect.field == "OnDelete":
             yield f"with OnDelete, you choose when to delete {effect.name}"
         elif effect.verb is Verb.STOP and not situation.is_lab:
-            yield "no pod would be working until its replacement is ready"
+            yield f"it interrupts {effect.name}, which is running"
 
 
 def has_known_effects(proposal: Proposal, situation: Situation) -> Iterator[str]:
-    """Allow only changes of the fields that are known to be safe."""
+    """Allow only changes of the fields that are known to be safe, to a value that is proven."""
     for effect in (effect for effect in proposal.effects if effect.target is not Target.PODS):
         subject = _subject(effect)
         risks = [risk for pattern, risk in _ONLY_ON_LABS.items() if re.fullmatch(pattern, subject)]
@@ -85,3 +98,5 @@ def has_known_effects(proposal: Proposal, situation: Situation) -> Iterator[str]
             yield f"labtool cannot tell whether it is safe to {effect.verb} {effect.name}"
         if not situation.is_lab:
             yield from risks
+    if not (proposal.is_proven or situation.is_lab):
+        yield "the objects do not prove that the new value is the intended one"

@@ -7,4 +7,6 @@ plan.py       orders the actions one node at a time, and adds the waits
 evidence.py   what shows that the plan is needed, for the guard
 checks.py     the final tests of what failed
 rewriting.py  applies a correction to a text, with yaml_fields.py and syntax.py
+
+workload_actions.py has the actions of `labtool explain`, which workloads/fixes/ plans.
 """

@@ -9,10 +9,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from labtool.console import counted
+from labtool.diagnosis.plans import workload_actions as actions
 from labtool.diagnosis.workloads import objects, pods
 from labtool.diagnosis.workloads.facts import Listing, ObjectFacts
 from labtool.diagnosis.workloads.fixes import patches
-from labtool.diagnosis.workloads.fixes.fix import decision
 from labtool.diagnosis.workloads.labels import labels_of, selects
 from labtool.diagnosis.workloads.link import LinkBuilder, Links
 from labtool.diagnosis.workloads.names import listed, name_of, namespace_of, ref
@@ -53,17 +53,12 @@ def node_links(facts: ObjectFacts, node: Json) -> Links:
     yield from objects.conditions(node, node["status"])
     check, taints = LinkBuilder("scheduling", node), node["spec"].get("taints", ())
     if node["spec"].get("unschedulable"):
-        line = patches.kubectl(facts, node, "uncordon", name_of(node))
-        effect = patches.effect_on(node, "spec.unschedulable")
-        fix = patches.from_command(facts, line, "uncordon it when its maintenance is done", effect)
+        advice = "uncordon it once its maintenance is over"
+        fix = patches.proposed(facts, advice, [actions.Uncordon(node)])
         yield check.warning("the node is cordoned", fix=fix)
         for budget in _budgets_on(facts, name_of(node)):
             yield from (link for link in links(facts, budget) if link.state != "ok")
-        advice = "uncordon it once its maintenance is over"
-        yield check.broken(
-            "no new pods are scheduled on a cordoned node",
-            fix=advice if facts.is_lab else decision(advice),
-        )
+        yield check.broken("no new pods are scheduled on a cordoned node", fix=fix.text)
     yield check.ok("pods must tolerate: " + listed(f"{t['key']}:{t['effect']}" for t in taints))
 
 

@@ -7,11 +7,11 @@ yielding one acts like a return.
 from __future__ import annotations
 
 import heapq
-import json
 from collections.abc import Iterator
 
 from lightkube.utils.quantity import parse_quantity
 
+from labtool.diagnosis.plans import workload_actions as actions
 from labtool.diagnosis.workloads.facts import Listing, ObjectFacts
 from labtool.diagnosis.workloads.fixes import patches, pod_specs, spelling
 from labtool.diagnosis.workloads.fixes.fix import Fix, decision, manual
@@ -79,26 +79,11 @@ def _capacity(facts: ObjectFacts, claim: Json) -> Links:
     summary = f"the claim requests {request}, but still has {size}"
     event = facts.event(claim, "VolumeResizeFailed", "ExternalExpanding", "Resizing")
     if is_directory:
-        yield check.warning(f"{summary}: {_NO_EXPANSION}", event, fix=_record_size(facts, claim))
+        text = "record the new size in the PersistentVolume and in the claim's status"
+        fix = patches.proposed(facts, text, [actions.RecordCapacity(claim)])
+        yield check.warning(f"{summary}: {_NO_EXPANSION}", event, fix=fix)
     else:
         yield check.warning(f"{summary}: its volume has not been expanded yet", event)
-
-
-def _record_size(facts: ObjectFacts, claim: Json) -> Fix:
-    """Make the two updates with which a resizer completes an expansion."""
-    capacity = {"capacity": {"storage": claim["spec"]["resources"]["requests"]["storage"]}}
-    updates = [
-        (f"pv/{claim['spec']['volumeName']}", "-p", json.dumps({"spec": capacity})),
-        (ref(claim), "--subresource=status", "-p", json.dumps({"status": capacity})),
-    ]
-    commands = tuple(patches.kubectl(facts, claim, "patch", *update) for update in updates)
-    text = "record the new size in the PersistentVolume and in the claim's status"
-    volume = {"kind": "PersistentVolume", "metadata": {"name": claim["spec"]["volumeName"]}}
-    effects = (
-        patches.effect_on(volume, "spec.capacity"),
-        patches.effect_on(claim, "status.capacity"),
-    )
-    return patches.proposed(facts, Fix(text, commands), text, effects)
 
 
 def _users(facts: ObjectFacts, claim: Json) -> list[Json]:

@@ -9,6 +9,7 @@ from __future__ import annotations
 import re
 
 from labtool.console import counted
+from labtool.diagnosis.plans import workload_actions as actions
 from labtool.diagnosis.workloads import pods, quantities, scheduling
 from labtool.diagnosis.workloads.facts import Listing, ObjectFacts
 from labtool.diagnosis.workloads.fixes import advice, patches
@@ -23,7 +24,7 @@ from labtool.diagnosis.workloads.link import (
     condition,
     is_true,
 )
-from labtool.diagnosis.workloads.names import kubectl, namespace_of, ref
+from labtool.diagnosis.workloads.names import kubectl, namespace_of
 from labtool.model import Json
 
 KINDS = ("Deployment", "ReplicaSet", "StatefulSet", "DaemonSet", "Job")
@@ -81,8 +82,7 @@ def _blocked_rollout(controller: Json, new_pod: Json) -> Links:
     is_available = controller["status"].get("availableReplicas", 0) >= _desired(controller)
     if rolling and is_blocked and is_available:
         yield LinkBuilder("controller", controller).warning(
-            f"maxUnavailable {rolling['maxUnavailable']} lets no old pod free its node",
-            fix="set strategy.rollingUpdate.maxUnavailable to 1",
+            f"maxUnavailable {rolling['maxUnavailable']} lets no old pod free its node"
         )
 
 
@@ -125,10 +125,8 @@ def _without_pods(facts: ObjectFacts, controller: Json, *, waiting: bool) -> Lin
         reasons = scheduling.node_reasons(facts, controller["spec"]["template"]["spec"])
         fix = reference_fixes.node_selector(facts, controller) or advice.for_link("scheduling")
         return check.broken("no node is eligible for the DaemonSet", *reasons, fix=fix)
-    scale = patches.kubectl(facts, controller, "scale", ref(controller), "--replicas=1")
-    effect = patches.effect_on(controller, "spec.replicas")
-    scale_up = patches.from_command(facts, scale, "scale it up if it should run", effect)
-    return check.broken("it is scaled to 0 replicas", fix=scale_up)
+    fix = patches.proposed(facts, "scale it up if it should run", [actions.ScaleUp(controller)])
+    return check.broken("it is scaled to 0 replicas", fix=fix)
 
 
 def _failed_job(job: Json) -> Link:

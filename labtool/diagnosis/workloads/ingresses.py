@@ -111,8 +111,7 @@ def _class_fix(facts: ObjectFacts, ingress: Json, names: list[str]) -> Fix | Non
     is_served = ingress["status"].get("loadBalancer", {}).get("ingress")
     if is_served or not right:
         return decision(f"set spec.ingressClassName to {' or '.join(names)}")
-    is_typo = spelling.is_misspelling(_class_name(ingress), right)
-    edits = [Edit(("spec", "ingressClassName"), right, is_guess=not is_typo)]
+    edits = [Edit(("spec", "ingressClassName"), right)]
     if _CLASS_ANNOTATION in _annotations(ingress):
         edits.append(Edit(("metadata", "annotations", _CLASS_ANNOTATION), None))
     aftermath = patches.Aftermath("The clients of that controller can then reach it")

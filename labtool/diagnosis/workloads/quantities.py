@@ -8,15 +8,16 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from decimal import Decimal
 
 from lightkube.utils.quantity import parse_quantity
 
+from labtool.diagnosis.plans.workload_actions import FieldPath
 from labtool.diagnosis.workloads.facts import ObjectFacts
 from labtool.diagnosis.workloads.fixes import pod_specs
 from labtool.diagnosis.workloads.fixes.fix import Fix, decision, unknown_value
-from labtool.diagnosis.workloads.fixes.patches import Edit, FieldPath, find
+from labtool.diagnosis.workloads.fixes.patches import Edit, find
 from labtool.diagnosis.workloads.link import LinkBuilder, Links, LinkStatus, is_true
 from labtool.model import Json
 
@@ -52,6 +53,11 @@ class _Quantity:
     @property
     def intended(self) -> str:
         return intended(self.resource, self.text)
+
+    @property
+    def correction(self) -> Edit:
+        """The edit that corrects its unit. A bare number does not state which one is meant."""
+        return Edit(self.path, self.intended, is_guess=not self.text.endswith(("m", "M", "Mi")))
 
     def __str__(self) -> str:
         unit = "cores" if self.resource == "cpu" else "bytes"
@@ -165,7 +171,7 @@ def _largest(facts: ObjectFacts, resource: str) -> Decimal:
 def _fix(facts: ObjectFacts, workload: Json, wrong: list[_Quantity]) -> Fix | None:
     """Correct the units, including that of a request with the same mistake as its limit."""
     by_path = {item.path: item for item in _quantities(pod_specs.spec_of(workload))}
-    edits = {item.path: Edit(item.path, item.intended) for item in wrong}
+    edits = {item.path: item.correction for item in wrong}
     for item in wrong:
         if not item.intended or amount(item.intended) > _largest(facts, item.resource):
             example = "250m" if item.resource == "cpu" else "256Mi"
@@ -174,7 +180,7 @@ def _fix(facts: ObjectFacts, workload: Json, wrong: list[_Quantity]) -> Fix | No
         if item.is_request or not request:
             continue
         if request.intended:
-            edits[request.path] = Edit(request.path, request.intended, may_be_defaulted=True)
+            edits[request.path] = replace(request.correction, may_be_defaulted=True)
         if amount(request.intended or request.text) > amount(item.intended):
             return unknown_value(f"correct the unit of {item.title}, and keep its request below it")
     return pod_specs.change(facts, workload, list(edits.values()))

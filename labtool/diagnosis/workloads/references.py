@@ -9,12 +9,13 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass
 
+from labtool.diagnosis.plans.workload_actions import FieldPath
 from labtool.diagnosis.workloads import claims, containers
 from labtool.diagnosis.workloads.facts import ObjectFacts
 from labtool.diagnosis.workloads.fixes import pod_specs, spelling
 from labtool.diagnosis.workloads.fixes import references as reference_fixes
 from labtool.diagnosis.workloads.fixes.fix import decision
-from labtool.diagnosis.workloads.fixes.patches import Edit, FieldPath, find
+from labtool.diagnosis.workloads.fixes.patches import Edit, find
 from labtool.diagnosis.workloads.link import Link, LinkBuilder, Links, LinkStatus
 from labtool.diagnosis.workloads.names import kubectl, listed, namespace_of
 from labtool.model import Json
@@ -107,13 +108,17 @@ def _corrections(facts: ObjectFacts, pod: Json, item: _Reference, obj: Json) -> 
         if not name:
             return []
         obj = facts.get(plural, namespace, name)
-        edits = [Edit(use.name_path, name) for use in uses]
+        edits = [_respelling(use.name_path, item.name, name) for use in uses]
     existing = set(obj.get("keys", ()))
     unused = existing - set(keys.values())
     for path, key in keys.items():
         if key not in existing:
-            edits.append(Edit(path, spelling.intended(key, unused)))
+            edits.append(_respelling(path, key, spelling.intended(key, unused)))
     return edits if all(edit.value for edit in edits) else []
+
+
+def _respelling(path: FieldPath, wrong: str, right: str | None) -> Edit:
+    return Edit(path, right, is_guess=not spelling.is_same_name(wrong, right or ""))
 
 
 def _references(spec: Json) -> Iterator[_Reference]:

@@ -11,14 +11,18 @@ import pytest
 
 from labtool.cli.commands import explain
 from labtool.console import Console
+from labtool.diagnosis.plans.workload_actions import Change, Patch
+from labtool.diagnosis.render.shell import workloads as shell
 from labtool.diagnosis.workloads import chain, host_ports, quantities
 from labtool.diagnosis.workloads.facts import ObjectFacts
 from labtool.diagnosis.workloads.fixes import patches, spelling
+from labtool.diagnosis.workloads.link import follow
 from labtool.model.state import operations
 from tests.helpers.workload_fixes import CASES, RECORDING
 
 ON_DELETE = {"updateStrategy": {"type": "OnDelete"}}
 ONE_ADDRESS = {"to": [{"ipBlock": {"cidr": "192.0.2.1/32"}}]}
+HTTP = {"containerPort": 8080, "name": "http"}
 SERVED = {"loadBalancer": {"ingress": [{"ip": "192.0.2.1"}]}}
 
 
@@ -31,8 +35,8 @@ def recording():
 def replay(recording):
     """Return the last link of a case. Each keyword is a kind, and a function that changes it."""
 
-    def run(name, sockets=None, *, is_lab=True, **changes):
-        data = copy.deepcopy(recording[name])
+    def run(name, sockets=None, *, is_lab=True, extra=None, **changes):
+        data = copy.deepcopy(recording[name] | (extra or {}))
         data["lab"]["is_lab"] = is_lab
         for query, result in data.items():
             if sockets and query.startswith("listeners"):
@@ -81,12 +85,14 @@ def recreates_ready_pod(owner):
     owner["status"]["readyReplicas"] = 1
 
 
-def declares_debug_port(pod):
-    pod["spec"]["containers"][0]["ports"] = [{"name": "debug", "containerPort": 5005}]
+def declares(**port):
+    return lambda pod: pod["spec"]["containers"][0].update(ports=[{"protocol": "TCP", **port}])
 
 
-def declares_port_80(pod):
-    pod["spec"]["containers"][0]["ports"] = [{"containerPort": 80, "protocol": "TCP"}]
+def is_running(pod):
+    has_run(pod)
+    pod["status"]["containerStatuses"].append({**pod["status"]["containerStatuses"][0]})
+    pod["status"]["containerStatuses"][-1].update(name="sidecar", state={"running": {}})
 
 
 @pytest.mark.parametrize(
@@ -121,15 +127,20 @@ def test_uncertain_or_harmful_fix_has_a_reason_and_no_command(replay, name, chan
     ("name", "changes"),
     [
         *((name, {}) for name in ("pull", "ingress", "gateway", "scaled", "host-port", "apart")),
-        ("target", {"Service": with_spec(type="LoadBalancer")}),
-        ("target", {"Pod": declares_port_80}),
-        ("target", {"Pod": declares_debug_port, "sockets": [("*", 5005)]}),
+        *((name, {}) for name in ("egress", "bare-pod", "class", "cron-job", "replica-set")),
+        *((name, {}) for name in ("name", "selector", "protocol", "probe-scheme", "dns-policy")),
+        ("target", {}),
+        ("target", {"Pod": declares(containerPort=8080)}),
+        ("target", {"Pod": declares(containerPort=9090, name="http")}),
+        ("target", {"Pod": declares(**HTTP), "Service": with_spec(type="LoadBalancer")}),
+        ("key", {"Pod": is_running}),
+        ("target", {"Pod": declares(containerPort=80)}),
+        ("target", {"Pod": declares(containerPort=5005, name="debug"), "sockets": [("*", 5005)]}),
         ("selector", {"Service": with_spec(type="LoadBalancer")}),
         ("backend", {}),
         ("surge", {}),
         ("budget", {}),
         ("no-unit", {"StatefulSet": lambda obj: obj["status"].update(readyReplicas=1)}),
-        ("egress", {"NetworkPolicy": with_spec(egress=[{"to": [{"podSelector": {}}]}])}),
         ("milli", {"Deployment": recreates_ready_pod}),
     ],
 )
@@ -140,9 +151,63 @@ def test_risky_fix_has_a_command_only_on_a_lab(replay, name, changes):
     assert "your decision" in link.fix
 
 
-@pytest.mark.parametrize("name", ["milli", "bare-pod", "target", "class", "egress"])
-def test_patch_for_the_current_context_tests_the_uid(replay, name):
-    assert '"op":"test","path":"/metadata/uid"' in replay(name, is_lab=False).fix_commands[0]
+def test_own_cluster_gets_commands_only_for_proven_fixes(recording):
+    with_command = {
+        name
+        for name, case in CASES.items()
+        for lab in [recording[name]["lab"] | {"is_lab": False}]
+        for link in chain.diagnose(case.parsed, recording[name] | {"lab": lab})
+        if link.fix_commands
+    }
+    quantities = {"milli", "cores", "disk", "limit-range"}
+    assert with_command == {*quantities, "key", "port-name", "backend-port", "route"}
+
+
+def test_edit_is_a_guess_unless_its_planner_proves_it():
+    service = {"kind": "Service", "metadata": {"name": "a"}, "spec": {"ports": [{"targetPort": 1}]}}
+    edit = patches.Edit(("spec", "ports", 0, "targetPort"), 2)
+    assert not patches.patch(ObjectFacts({"lab": {"is_lab": False}}), service, [edit]).commands
+
+
+def test_declared_port_is_proven_only_if_every_selected_pod_was_tested(recording, replay):
+    assert replay("target", is_lab=False, Pod=declares(**HTTP)).fix_commands
+    query = next(query for query in recording["target"] if query.endswith("matching app=web"))
+    starting = pod_with_port("starting", "Pending")
+    extra = {query: [*recording["target"][query], starting]}
+    link = replay("target", is_lab=False, extra=extra, Pod=declares(**HTTP))
+    assert "from 80 to 8080 (no command" in link.fix
+
+
+@pytest.mark.parametrize(
+    ("volumes", "is_lab", "reason"),
+    [
+        ([], False, "it interrupts pod/old"),
+        ([{"name": "queue", "emptyDir": {}}], True, "temporary volumes of pod/old"),
+    ],
+)
+def test_pod_of_an_earlier_revision_counts_although_the_status_has_no_ready_pod(
+    recording, volumes, is_lab, reason
+):
+    old = pod_with_port("old")
+    old["metadata"]["labels"] = {"app": "web"}
+    old["spec"]["volumes"] = volumes
+    old["status"]["containerStatuses"] = [{"containerID": "1", "state": {"running": {}}}]
+    data = copy.deepcopy(recording["key"])
+    data["lab"]["is_lab"] = is_lab
+
+    def reader(method, *arguments):
+        return iter([old]) if (method, *arguments[:1]) == ("stream", "pods") else None
+
+    link = follow(chain._links(ObjectFacts(data, reader), CASES["key"].parsed))[-1]
+    assert not link.fix_commands
+    assert reason in link.fix
+
+
+@pytest.mark.parametrize("field", ["uid", "resourceVersion"])
+@pytest.mark.parametrize("name", ["milli", "key", "port-name", "route"])
+def test_patch_for_the_current_context_tests_the_object(replay, name, field):
+    (line,) = replay(name, is_lab=False).fix_commands
+    assert f'"op":"test","path":"/metadata/{field}"' in line
 
 
 def test_reference_that_is_a_field_selector_names_no_object():
@@ -195,16 +260,15 @@ def test_command_is_printed_on_one_line(replay, capsys):
 def test_any_name_and_value_reach_kubectl_unchanged():
     generator = random.Random(1)  # noqa: S311 - test data
     texts = ["".join(generator.choices("aя '\"\\$`();!{}-\n\x1b\x7f", k=6)) for _ in range(200)]
-    facts, lines = ObjectFacts({"lab": {"is_lab": False}}), []
+    lines = []
     for text in texts:
-        obj = {"kind": "Service", "metadata": {"name": text, "uid": "1"}}
-        obj["spec"] = {"selector": text}
-        lines += patches.patch(facts, obj, [patches.Edit(("spec", "selector"), "b")]).commands
+        obj = {"kind": "Service", "metadata": {"name": text, "uid": "1", "resourceVersion": "1"}}
+        lines += shell.lines([Patch(obj, [Change(("spec", "selector"), text, "b")])], "")
     assert all(map(str.isprintable, lines))
     script = "\n".join([r"""kubectl() { printf '%s\0' "$2" "$5"; }""", *lines])
     output = subprocess.check_output(["bash"], input=script, encoding="utf-8").split("\0")[:-1]
     assert output[::2] == [f"service/{text}" for text in texts]
-    assert [json.loads(patch)[1]["value"] for patch in output[1::2]] == texts
+    assert [json.loads(patch)[2]["value"] for patch in output[1::2]] == texts
 
 
 @pytest.mark.parametrize(
@@ -262,6 +326,11 @@ def test_slip_is_a_misspelling(pair):
 )
 def test_deliberate_difference_is_no_misspelling(pair):
     assert not spelling.is_misspelling(*pair.split())
+
+
+@pytest.mark.parametrize("pair", ["contact contract", "user users", "trial trail", "v1.12 v11.2"])
+def test_similar_word_is_not_the_same_name(pair):
+    assert not spelling.is_same_name(*pair.split())
 
 
 def pod_with_port(name, phase="Running", **port):

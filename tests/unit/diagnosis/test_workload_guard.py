@@ -12,9 +12,9 @@ POD = "spec.template.spec"
 CONTAINER = f"{POD}.containers.*"
 
 
-def objection(kind, field, after="", *, is_lab=False):
+def objection(kind, field, after="", *, is_lab=False, is_proven=True):
     effect = Effect(Verb.CHANGE, Target.OBJECT, f"{kind}/shop/web", field=field, after=after)
-    proposal = Proposal([effect], Purpose.WORKLOAD, is_proven=True)
+    proposal = Proposal([effect], Purpose.WORKLOAD, is_proven=is_proven)
     return guard.objection(proposal, Situation(is_lab=is_lab))
 
 
@@ -43,14 +43,31 @@ def test_access_and_unknown_fields_are_rejected_even_on_a_lab(kind, field, reaso
         ("deployment", f"{POD}.volumes.*.configMap.name"),
         ("deployment", f"{POD}.volumes.*.projected.sources.*.configMap.items.*.key"),
         ("deployment", f"{CONTAINER}.envFrom.*.configMapRef.name"),
-        ("deployment", f"{CONTAINER}.env.*.valueFrom.secretKeyRef.key"),
+        ("deployment", f"{CONTAINER}.env.*.valueFrom.configMapKeyRef.key"),
         ("cronjob", f"spec.jobTemplate.{CONTAINER}.resources.limits.memory"),
-        ("ingress", "metadata.annotations.kubernetes.io/ingress.class"),
         ("ingress", "spec.defaultBackend.service.port"),
     ],
 )
-def test_corrected_reference_or_quantity_is_accepted(kind, field):
+def test_corrected_reference_or_quantity_is_accepted_if_it_is_proven(kind, field):
     assert objection(kind, field) == ""
+    assert "do not prove" in objection(kind, field, is_proven=False)
+
+
+@pytest.mark.parametrize(
+    ("kind", "field"),
+    [
+        ("deployment", f"{CONTAINER}.env.*.valueFrom.secretKeyRef.key"),
+        ("deployment", f"{POD}.volumes.*.secret.items.*.key"),
+        ("deployment", f"{CONTAINER}.readinessProbe.httpGet.scheme"),
+        ("daemonset", f"{POD}.nodeSelector"),
+        ("ingress", "metadata.annotations.kubernetes.io/ingress.class"),
+        ("ingress", "spec.tls.*.secretName"),
+        ("httproute", "spec.parentRefs.*.name"),
+    ],
+)
+def test_risky_field_changes_only_on_a_lab_even_if_it_is_proven(kind, field):
+    assert objection(kind, field, is_lab=True) == ""
+    assert objection(kind, field)
 
 
 @pytest.mark.parametrize(
@@ -63,4 +80,5 @@ def test_corrected_reference_or_quantity_is_accepted(kind, field):
     ],
 )
 def test_new_egress_rule_is_accepted_only_for_dns(rule, is_accepted):
-    assert (objection("networkpolicy", "spec.egress.*", json.dumps(rule)) == "") is is_accepted
+    reason = objection("networkpolicy", "spec.egress.*", json.dumps(rule), is_lab=True)
+    assert (reason == "") is is_accepted

@@ -3,6 +3,7 @@
 script.py    joins the commands of each node into a step, with its checks, backup and undo
 on_node.py   the commands of the actions on a node's files and state
 kubectl.py   those of the actions on API objects
+workloads.py those of `labtool explain`, on the user's own objects
 firewall.py  those that add exceptions to a firewall rule
 waits.py     those that restart, wait and test
 sed.py       the difference between two texts, as a sed command

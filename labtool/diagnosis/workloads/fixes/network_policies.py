@@ -38,8 +38,6 @@ def dns(facts: ObjectFacts, policy: Json, direction: str) -> Fix | None:
     rules = policy["spec"].get("egress", ())
     if not any(map(_may_use_names, rules)):
         return decision(advice)  # such as a quarantine, out of which DNS queries could carry data
-    if not facts.is_lab and all(rule.get("to") for rule in rules):
-        return decision(advice)  # one of its peers may be a DNS filter or a quarantine's collector
     edit = Edit(("spec", "egress", len(rules)), _DNS_RULE)
     aftermath = patches.Aftermath("All pods that it selects can then query DNS")
     return patches.patch(facts, policy, [edit], aftermath)

@@ -1,8 +1,4 @@
-"""Builds the commands that change fields of an object.
-
-Every command passes through `proposed`, which asks the guard. Each patch tests the old value first.
-It thus records that value, and fails if it has changed since.
-"""
+"""Turns edits of an object into actions, and submits every fix to the guard in `proposed`."""
 
 from __future__ import annotations
 
@@ -13,15 +9,15 @@ from typing import Any
 
 from labtool.diagnosis import guard
 from labtool.diagnosis.guard.situation import Situation
-from labtool.diagnosis.plans.effects import Effect, Proposal, Purpose, Target, Verb
-from labtool.diagnosis.render.shell.words import command
+from labtool.diagnosis.plans import workload_actions as actions
+from labtool.diagnosis.plans.effects import Effect, Proposal, Purpose
+from labtool.diagnosis.plans.workload_actions import FieldPath
+from labtool.diagnosis.render.shell import workloads as shell
 from labtool.diagnosis.workloads.facts import ObjectFacts
 from labtool.diagnosis.workloads.fixes.fix import Fix, manual
 from labtool.diagnosis.workloads.labels import labels_of
-from labtool.diagnosis.workloads.names import name_of, namespace_of, ref
+from labtool.diagnosis.workloads.names import ref
 from labtool.model import Json
-
-FieldPath = tuple[str | int, ...]
 
 
 @dataclass(frozen=True, slots=True)
@@ -30,22 +26,23 @@ class Edit:
 
     Attributes:
         may_be_defaulted: a pod can have this field although its template does not.
-        is_guess: the present value may be intended, or the new one is merely the only candidate.
+        is_guess: false only if the present value cannot work, and the objects themselves state
+            the new one. Being similar, or the only candidate, is no proof.
     """
 
     path: FieldPath
     value: Any
     may_be_defaulted: bool = False
-    is_guess: bool = False
+    is_guess: bool = True
 
 
 @dataclass(frozen=True, slots=True)
 class Aftermath:
-    """The consequences of an edit: a note for the user, further effects, and a next command."""
+    """The consequences of an edit: a note for the user, its effects on pods, and next actions."""
 
     note: str = ""
     effects: Sequence[Effect] = ()
-    command: str = ""
+    next_actions: Sequence[actions.Action] = ()
 
 
 def value_at(obj: Any, path: FieldPath) -> Any:
@@ -83,13 +80,6 @@ def controller_reference(obj: Json) -> Json:
     return next((item for item in references if item.get("controller")), {})
 
 
-def kubectl(facts: ObjectFacts, obj: Json, *arguments: str) -> str:
-    """Return a command for an object's namespace. For a lab, it ignores the current context."""
-    namespace = ("-n", namespace_of(obj)) if namespace_of(obj) else ()
-    prefix = facts.on_lab("labtool kubectl {} --", "kubectl")
-    return f"{prefix} {command(*namespace, *arguments)}"
-
-
 def describe(obj: Json, edits: Sequence[Edit]) -> str:
     """Name the object, and each field with its wrong and its right value."""
     changes = []
@@ -106,103 +96,53 @@ def describe(obj: Json, edits: Sequence[Edit]) -> str:
     return f"in {ref(obj)}, {', and '.join(changes)}"
 
 
-def effect_on(obj: Json, field: str, before: str = "", after: str = "") -> Effect:
-    """Return the effect of changing one field of an object."""
-    name = "/".join(filter(None, (obj["kind"].lower(), namespace_of(obj), name_of(obj))))
-    spec = obj.get("spec", {})
-    is_external = spec.get("type") in {"NodePort", "LoadBalancer"} or spec.get("externalIPs")
-    is_backend = field.endswith((".service.name", ".backendRefs.*.name"))
-    to = "external clients" if is_external or is_backend else ""
-    return Effect(Verb.CHANGE, Target.OBJECT, name, "", field, before, after, to)
-
-
-def _edit_effect(obj: Json, edit: Edit) -> Effect:
-    field = ".".join("*" if isinstance(key, int) else key for key in edit.path)
-    values = (value_at(obj, edit.path), edit.value)
-    return effect_on(obj, field, *("" if value is None else json.dumps(value) for value in values))
-
-
 def proposed(
-    facts: ObjectFacts, fix: Fix, advice: str, effects: Sequence[Effect], *, is_proven: bool = True
+    facts: ObjectFacts,
+    text: str,
+    plan: Sequence[actions.Action],
+    on_pods: Sequence[Effect] = (),
+    *,
+    is_proven: bool = False,
 ) -> Fix:
-    """Return a fix if the guard accepts its effects, or else only the advice and the reason."""
+    """Return a fix with commands if the guard accepts the plan, or else with the guard's reason."""
+    effects = [*(effect for action in plan for effect in action.effects()), *on_pods]
     proposal = Proposal(effects, Purpose.WORKLOAD, is_proven=is_proven)
-    reason = guard.objection(proposal, Situation(is_lab=facts.is_lab))
-    return manual(advice, f"{reason}, so this is your decision") if reason else fix
-
-
-def from_command(facts: ObjectFacts, line: str, advice: str, effect: Effect) -> Fix:
-    """Return a fix whose command needs no description."""
-    return proposed(facts, Fix(line, (line,)), advice, [effect])
+    if reason := guard.objection(proposal, Situation(is_lab=facts.is_lab)):
+        return manual(text, f"{reason}, so this is your decision")
+    return Fix(text, shell.lines(plan, facts.on_lab("{}", "")))
 
 
 def add_on(facts: ObjectFacts, name: str) -> Fix | None:
     """Return the fix that installs an add-on. Only a lab has those."""
-    line = facts.on_lab(f"labtool addon add {{}} {name}", "")
-    effect = Effect(Verb.CREATE, Target.OBJECT, f"addon/{name}")
-    return from_command(facts, line, f"install the add-on {name}", effect) if line else None
+    plan = [actions.InstallAddOn(name)]
+    return proposed(facts, f"install the add-on {name}", plan) if facts.is_lab else None
 
 
 def patch(
     facts: ObjectFacts, obj: Json, edits: Sequence[Edit], aftermath: Aftermath | None = None
 ) -> Fix | None:
     """Return the fix that changes an object in place, or None if there are no edits."""
-    if not edits:
-        return None
-    line = kubectl(facts, obj, "patch", _qualified(obj), *_options(facts, obj, edits))
-    return _fix(facts, obj, edits, line, aftermath or Aftermath())
+    return _fix(facts, actions.Patch, obj, edits, aftermath or Aftermath()) if edits else None
 
 
 def recreate(
     facts: ObjectFacts, obj: Json, edits: Sequence[Edit], losses: Sequence[Effect] = ()
 ) -> Fix:
     """Return the fix for immutable fields. `losses` must name any data that the object holds."""
-    backup = f"{obj['kind'].lower()}-{obj['metadata']['uid']}.yaml"
-    save = kubectl(facts, obj, "get", ref(obj), "-oyaml")
-    # An object that has started to work since the diagnosis is not deleted.
-    is_unchanged = {"op": "test", "path": "/status/phase", "value": obj["status"]["phase"]}
-    options = _options(facts, obj, edits, is_unchanged)
-    edit = kubectl(facts, obj, "patch", "--local", "-f", backup, "-oyaml", *options)
-    create = kubectl(facts, obj, "replace", "--force", "-f", "-")
-    # noclobber keeps the backup if the command is repeated after the object was deleted.
-    line = f"(set -C; umask 077; {save} > {command(backup)}) && {edit} | {create}"
-    note = "The command saves the object in the current directory, then deletes and creates it"
-    return _fix(facts, obj, edits, line, Aftermath(note, losses))
+    note = "That field is immutable, so save the object, delete it and create it again"
+    return _fix(facts, actions.Recreate, obj, edits, Aftermath(note, losses))
 
 
-def _fix(facts: ObjectFacts, obj: Json, edits: Sequence[Edit], line: str, then: Aftermath) -> Fix:
+def _fix(
+    facts: ObjectFacts, kind: type[actions.Patch], obj: Json, edits: Sequence[Edit], then: Aftermath
+) -> Fix:
     text = describe(obj, edits)
     if owner := controller_reference(obj):
         return manual(text, f"{owner['kind']} {owner['name']} controls it, so change it there")
     manager = labels_of(obj).get("app.kubernetes.io/managed-by")
     reminder = f"Change its source too, or {manager} may revert this" if manager else ""
-    commands = " && ".join(filter(None, (line, then.command)))
-    fix = Fix(". ".join(filter(None, (text, then.note, reminder))), (commands,))
-    effects = [*(_edit_effect(obj, edit) for edit in edits), *then.effects]
+    text = ". ".join(filter(None, (text, then.note, reminder)))
+    changes = [actions.Change(edit.path, value_at(obj, edit.path), edit.value) for edit in edits]
+    plan = [kind(obj, changes), *then.next_actions]
     is_proven = not any(edit.is_guess for edit in edits)
-    return proposed(facts, fix, fix.text, effects, is_proven=is_proven)
-
-
-def _qualified(obj: Json) -> str:
-    """Add the API group to a kind such as Gateway, which several projects define."""
-    group, _, _ = obj.get("apiVersion", "").rpartition("/")
-    return f"{obj['kind'].lower()}.{group}/{name_of(obj)}" if "." in group else ref(obj)
-
-
-def _options(
-    facts: ObjectFacts, obj: Json, edits: Sequence[Edit], *guards: Json
-) -> tuple[str, ...]:
-    operations = list(guards)
-    if not facts.is_lab:  # kubectl's current context can be another cluster with the same names
-        operations.append({"op": "test", "path": "/metadata/uid", "value": obj["metadata"]["uid"]})
-    for edit in edits:
-        pointer = "".join("/" + str(key).replace("~", "~0").replace("/", "~1") for key in edit.path)
-        old = value_at(obj, edit.path)
-        if old is not None:
-            operations.append({"op": "test", "path": pointer, "value": old})
-        if edit.value is None:
-            operations.append({"op": "remove", "path": pointer})
-        else:
-            operation = "add" if old is None else "replace"
-            operations.append({"op": operation, "path": pointer, "value": edit.value})
-    return "--type=json", "-p", json.dumps(operations, separators=(",", ":"))
+    return proposed(facts, text, plan, then.effects, is_proven=is_proven)

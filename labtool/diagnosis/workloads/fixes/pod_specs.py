@@ -2,23 +2,24 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
+from labtool.diagnosis.plans import workload_actions as actions
 from labtool.diagnosis.plans.effects import Effect, Target, Verb
-from labtool.diagnosis.workloads.facts import ObjectFacts
+from labtool.diagnosis.plans.workload_actions import FieldPath
+from labtool.diagnosis.workloads.facts import Listing, ObjectFacts
 from labtool.diagnosis.workloads.fixes import patches
 from labtool.diagnosis.workloads.fixes.fix import Fix, manual
-from labtool.diagnosis.workloads.fixes.patches import Edit, FieldPath, find, value_at
-from labtool.diagnosis.workloads.labels import labels_of
-from labtool.diagnosis.workloads.names import name_of, namespace_of, ref
+from labtool.diagnosis.workloads.fixes.patches import Edit, find, value_at
+from labtool.diagnosis.workloads.labels import format_selector, label_query, labels_of, selects
+from labtool.diagnosis.workloads.names import namespace_of, ref
 from labtool.model import Json
 
 _SPEC_PATHS: dict[str, FieldPath] = {
     "Pod": ("spec",),
     "CronJob": ("spec", "jobTemplate", "spec", "template", "spec"),
 }
-_REVISION_LABEL = "controller-revision-hash"
 CONTAINERS = ("initContainers.*", "containers.*")
 
 
@@ -76,15 +77,15 @@ def _change_template(facts: ObjectFacts, lineage: list[Json], edits: list[Edit])
     owner = lineage[-1]
     if reason := _rollout_obstacle(owner):
         return manual(patches.describe(owner, edits), reason)
-    aftermath = patches.Aftermath(_effect(owner), _replacement(lineage), _deletion(facts, lineage))
+    stuck = _stuck(lineage)
+    note = "This applies to new Jobs" if owner["kind"] == "CronJob" else "This replaces pods"
+    if owner["kind"] != "CronJob" and _has_temporary_volume(owner):
+        note += ", including their temporary volumes"
+    if stuck:
+        note += f". Then delete {ref(stuck)}, which its controller would keep"
+    deletion = [actions.Delete(stuck)] if stuck else []
+    aftermath = patches.Aftermath(note, _replacement(facts, lineage), deletion)
     return patches.patch(facts, owner, edits, aftermath)
-
-
-def _effect(owner: Json) -> str:
-    if owner["kind"] == "CronJob":
-        return "This applies to new Jobs"
-    volumes = ", including their temporary volumes" if _has_temporary_volume(owner) else ""
-    return f"This replaces pods{volumes}"
 
 
 def _has_temporary_volume(workload: Json) -> bool:
@@ -95,37 +96,55 @@ def _is_on_delete(owner: Json) -> bool:
     return bool(value_at(owner, ("spec", "updateStrategy", "type")) == "OnDelete")
 
 
-def _replacement(lineage: list[Json]) -> list[Effect]:
-    """Return the effects of replacing the pods of a controller, if any may have state."""
-    pod, owner = lineage[0], lineage[-1]
-    status = owner.get("status", {})
-    ready = status.get("readyReplicas") or status.get("numberReady")
-    has_run = pod["kind"] == "Pod" and _has_run(pod)
-    if owner["kind"] == "CronJob" or not (has_run or ready):
+def _selected_pods(facts: ObjectFacts, controller: Json) -> list[Json]:
+    """Return the pods of all revisions of a controller, unless they have ended."""
+    selector = controller["spec"]["selector"]
+
+    def is_selected(pod: Json) -> bool:
+        has_ended = pod["status"].get("phase") in {"Succeeded", "Failed"}
+        return selects(selector, labels_of(pod)) and not has_ended
+
+    listing = Listing("pods", namespace_of(controller), label_query(selector))
+    return facts.select(listing, f"alive and matching {format_selector(selector)}", is_selected)
+
+
+def _replacement(facts: ObjectFacts, lineage: list[Json]) -> list[Effect]:
+    """Return the effects of replacing a controller's pods. Any of them may have state."""
+    owner = lineage[-1]
+    if owner["kind"] == "CronJob":
         return []
-    if owner is pod and has_run:
-        return [Effect(Verb.DELETE, Target.PODS, ref(pod), field="the files and logs")]
-    if _has_temporary_volume(owner) or _has_temporary_volume(pod):
-        name = ref(pod if has_run else owner)
-        return [Effect(Verb.DELETE, Target.PODS, name, field="the data in the temporary volumes")]
-    recreates = value_at(owner, ("spec", "strategy", "type")) == "Recreate"
-    stops_only_pod = ready == 1 and owner["kind"] != "Deployment" and not _is_on_delete(owner)
-    if (ready and recreates) or stops_only_pod:
-        return [Effect(Verb.STOP, Target.PODS, ref(owner))]
-    strategy = value_at(owner, ("spec", "updateStrategy", "type")) or ""
-    return [Effect(Verb.RESTART, Target.PODS, ref(pod), field=strategy)] if has_run else []
+    pods = [*(item for item in lineage if item["kind"] == "Pod"), *_selected_pods(facts, owner)]
+    effects = [effect for pod in pods if _has_run(pod) for effect in _losses(pod, owner)]
+    # The status lags behind the pods, so it can only add one that the list has missed.
+    status = owner.get("status", {})
+    if status.get("readyReplicas") or status.get("numberReady"):
+        effects += _losses(owner, owner)
+    return effects
+
+
+def _losses(pod: Json, owner: Json) -> Iterator[Effect]:
+    """Yield the effects of replacing a pod that has run. A controller stands for a ready pod."""
+    if _has_temporary_volume(pod) or _has_temporary_volume(owner):
+        yield Effect(Verb.DELETE, Target.PODS, ref(pod), field="the data in the temporary volumes")
+    is_running = pod is owner or any("running" in status["state"] for status in _statuses(pod))
+    strategy = "OnDelete" if _is_on_delete(owner) else ""
+    yield Effect(Verb.STOP if is_running else Verb.RESTART, Target.PODS, ref(pod), field=strategy)
 
 
 def _change_pod(facts: ObjectFacts, pod: Json, edits: Sequence[Edit]) -> Fix:
     text, reference = patches.describe(pod, edits), patches.controller_reference(pod)
     if reference.get("kind") == "Node":
         return manual(text, f"it is a static pod, so edit its manifest on {reference['name']}")
-    return patches.recreate(facts, pod, edits, _replacement([pod]))
+    loss = Effect(Verb.DELETE, Target.PODS, ref(pod), field="the files and logs")
+    return patches.recreate(facts, pod, edits, [loss] if _has_run(pod) else [])
+
+
+def _statuses(pod: Json) -> list[Json]:
+    return [x for _, x in find(pod["status"], "initContainerStatuses.*", "containerStatuses.*")]
 
 
 def _has_run(pod: Json) -> bool:
-    statuses = find(pod["status"], "initContainerStatuses.*", "containerStatuses.*")
-    return any(status.get("containerID") or status.get("lastState") for _, status in statuses)
+    return any(status.get("containerID") or status.get("lastState") for status in _statuses(pod))
 
 
 def _template_edits(workload: Json, owner: Json, edits: Sequence[Edit]) -> list[Edit] | None:
@@ -176,37 +195,23 @@ def _outdated(facts: ObjectFacts, lineage: list[Json]) -> Fix | None:
     text = f"{ref(owner)} has the right value, and {ref(workload)} has yet to be replaced"
     if reason := _rollout_obstacle(owner):
         return manual(text, reason)
-    if owner["kind"] == "CronJob" and not facts.is_lab:
-        return manual(text, "other clusters can have a Job of the same name, so delete it yourself")
-    if deletion := _deletion(facts, lineage):
-        return patches.proposed(facts, Fix(text, (deletion,)), text, _replacement(lineage))
+    if stuck := _stuck(lineage):
+        text += f". Delete {ref(stuck)}"
+        return patches.proposed(facts, text, [actions.Delete(stuck)], _replacement(facts, lineage))
     return manual(text, "its new pods get that value")
 
 
-def _deletion(facts: ObjectFacts, lineage: list[Json]) -> str:
-    """Return the command that deletes a pod or a Job that its controller would not replace."""
+def _stuck(lineage: list[Json]) -> Json | None:
+    """Return the pod or the Job that its controller would not replace, if there is one."""
     pod, owner = lineage[0], lineage[-1]
     if pod["kind"] != "Pod":
-        return ""
+        return None
     if owner["kind"] == "CronJob":
         job = lineage[1]
         has_worked = _has_run(pod) or job["status"].get("succeeded") or job["status"].get("failed")
-        if has_worked or job["status"].get("active") != 1:
-            return ""
-        return patches.kubectl(facts, job, "delete", ref(job))
+        return None if has_worked or job["status"].get("active") != 1 else job
     # A StatefulSet's rolling update waits for a broken pod forever.
     statuses = pod["status"].get("containerStatuses", ())
     is_ready = statuses and all(status["ready"] for status in statuses)
     is_stuck = owner["kind"] == "StatefulSet" and not is_ready
-    if is_stuck or _is_on_delete(owner) or owner["kind"] == "ReplicaSet":
-        return _pod_deletion(facts, pod)
-    return ""
-
-
-def _pod_deletion(facts: ObjectFacts, pod: Json) -> str:
-    revision = labels_of(pod).get(_REVISION_LABEL)
-    if not revision:
-        return patches.kubectl(facts, pod, "delete", ref(pod), "--ignore-not-found")
-    # A StatefulSet's new pod has the same name, and a repeated command must not delete it.
-    name = f"--field-selector=metadata.name={name_of(pod)}"
-    return patches.kubectl(facts, pod, "delete", "pod", name, "-l", f"{_REVISION_LABEL}={revision}")
+    return pod if is_stuck or _is_on_delete(owner) or owner["kind"] == "ReplicaSet" else None

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ipaddress
 
+from labtool.diagnosis.workloads import objects
 from labtool.diagnosis.workloads.facts import ObjectFacts
 from labtool.diagnosis.workloads.fixes import patches, pod_specs, references, spelling
 from labtool.diagnosis.workloads.fixes.fix import Fix, manual
@@ -62,11 +63,17 @@ def _intended_port(
     return None if has_other_purpose else number
 
 
-def _is_guess(pod: Json, wrong: int | str, right: int | str | None) -> bool:
-    """Return whether a pod declares the closed port, or another purpose for the open one."""
+def _is_stated(pod: Json, wrong: int | str, right: int | str) -> bool:
+    """Return whether a pod declares an open port as the one for its clients, and not the other.
+
+    An open port without such a name can be for debugging or metrics.
+    """
     declared = _declared(pod)
-    names = (key for key, number in declared.items() if isinstance(key, str) and number == right)
-    return wrong in declared or any(name not in _MAIN_PORTS for name in names)
+    if wrong in declared:
+        return False
+    if isinstance(wrong, str):
+        return isinstance(right, str) and right in declared and spelling.is_same_name(wrong, right)
+    return {declared[name] for name in _MAIN_PORTS if name in declared} == {right}
 
 
 def target_port(facts: ObjectFacts, service: Json, port: Json, pods: list[Json]) -> Fix | None:
@@ -82,7 +89,11 @@ def target_port(facts: ObjectFacts, service: Json, port: Json, pods: list[Json])
     right = spelling.only(_intended_port(facts, pod, wrong, protocol) for pod in pods)
     if not right or declared.get(right, right) in targets:
         return None
-    edit = Edit((*path, "targetPort"), right, is_guess=_is_guess(pods[0], wrong, right))
+    # A pod that was not tested, such as an unready one of a new revision, may use the present port.
+    selector = {"matchLabels": service["spec"]["selector"]}
+    selected = objects.matching_pods(facts, namespace_of(service), selector)
+    is_proven = len(selected) == len(pods) and all(_is_stated(pod, wrong, right) for pod in pods)
+    edit = Edit((*path, "targetPort"), right, is_guess=not is_proven)
     return patches.patch(facts, service, [edit])
 
 
@@ -111,9 +122,8 @@ def probe(facts: ObjectFacts, pod: Json, status: Json, handler: Json, event: str
         return None
     field, right = correction
     container = pod_specs.container_path(pod, status["name"])
-    is_guess = field == "port" and _is_guess(pod, handler["port"], right)
     edits = [
-        Edit((*container, *path, field), right, is_guess=is_guess)
+        Edit((*container, *path, field), right)
         for path, other in find(value_at(pod["spec"], container), *_HANDLERS)
         if other["port"] == handler["port"] and other.get(field) == handler.get(field)
     ]

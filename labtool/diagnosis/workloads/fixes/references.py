@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from labtool.diagnosis.plans.workload_actions import FieldPath
 from labtool.diagnosis.workloads.facts import Listing, ObjectFacts
 from labtool.diagnosis.workloads.fixes import patches, pod_specs, spelling
 from labtool.diagnosis.workloads.fixes.fix import Fix, decision
-from labtool.diagnosis.workloads.fixes.patches import Edit, FieldPath, find, value_at
+from labtool.diagnosis.workloads.fixes.patches import Edit, find, value_at
 from labtool.diagnosis.workloads.labels import format_labels, labels_of
 from labtool.diagnosis.workloads.names import namespace_of
 from labtool.model import Json
@@ -50,11 +51,10 @@ def object_name(facts: ObjectFacts, obj: Json, kind: str, namespace: str, name: 
     if obj["kind"] == "Pod":
         return decision("create the Service, or give the application another NAME.NAMESPACE")
     right = intended_name(facts, kind, namespace, name)
-    is_other_class = obj["kind"] == "Gateway" and not right
-    if is_other_class:
+    if obj["kind"] == "Gateway" and not right:
         right = spelling.only(facts.names(kind, namespace))
     paths = name_paths(obj, kind, namespace, name)
-    edits = [Edit(path, right, is_guess=is_other_class) for path in paths if right]
+    edits = [Edit(path, right) for path in paths if right]
     advice = f"create the {kind.partition('.')[0]}, or refer to an existing one"
     return patches.patch(facts, obj, edits) or decision(advice)
 

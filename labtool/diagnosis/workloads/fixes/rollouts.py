@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from labtool.diagnosis.plans.effects import Effect, Target, Verb
 from labtool.diagnosis.workloads.facts import Listing, ObjectFacts
 from labtool.diagnosis.workloads.fixes import patches, pod_specs
 from labtool.diagnosis.workloads.fixes.fix import Fix
@@ -58,6 +57,4 @@ def stop_old_pod_first(facts: ObjectFacts, pod: Json) -> Fix | None:
     edits = [Edit((*path, "maxUnavailable"), 1)]
     if is_daemon_set:  # it cannot have both
         edits.append(Edit((*path, "maxSurge"), 0))
-    is_single = owner["spec"].get("replicas", owner["status"].get("desiredNumberScheduled")) == 1
-    outage = [Effect(Verb.STOP, Target.PODS, name_of(owner))] if is_single else []
-    return patches.patch(facts, owner, edits, patches.Aftermath(_DOWNTIME, outage))
+    return patches.patch(facts, owner, edits, patches.Aftermath(_DOWNTIME))
