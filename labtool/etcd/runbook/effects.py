@@ -35,7 +35,11 @@ def restart(nodes: Iterable[Node]) -> list[Effect]:
     return [
         effect
         for node in nodes
-        for effect in (*on_data(Verb.CREATE, [node]), *on_components(Verb.RESTART, ETCD, [node]))
+        for effect in (
+            *on_data(Verb.CREATE, [node]),
+            *on_components(Verb.RESTART, ETCD, [node]),
+            *on_components(Verb.RESTART, API, [node] if node.is_stacked else []),
+        )
     ]
 
 

@@ -27,7 +27,20 @@ begin() {
         [ "$earlier" != "$stage" ] || break
         [ -e "done-$earlier" ] || fail "complete stage $earlier on $node first"
     done
+    require_latest
     [[ $stage != B* ]] || touch turned-back
+}
+
+# Once another runbook has acted on this node, the data that this one has kept or built is outdated.
+require_latest() {
+    local other
+    [[ $stage != 1 && -e started ]] || touch started
+    for other in ../../labtool-recovery-*/"${PWD##*/}"/done-*; do
+        if [[ $other != */done-1 && $other -nt started && ! ${other%/*} -ef . ]]; then
+            other=${other#../../}
+            fail "the runbook ${other%%/*} has run here since; continue with it, or write a new one. To use this one anyway: sudo touch $PWD/started"
+        fi
+    done
 }
 
 finish() {
@@ -270,6 +283,21 @@ check_source() {
 # Print the lines of the member list that have this node's peer URL.
 own_entry() {
     ctl member list | awk -F', ' -v url="${peer_urls%%,*}" 'index("," $4 ",", "," url ",")'
+}
+
+# Test that the other voters are a quorum. One or two voters never are, whatever their state.
+has_spare_vote() {
+    local voters own entry url count serving=0
+    voters=$(ctl member list | grep 'false$') && own=$(own_entry) || return 1
+    count=$(wc -l <<<"$voters")
+    [ "$count" -gt 2 ] || return 0
+    while read -r entry; do
+        url=$(awk -F', ' '{ sub(/,.*/, "", $5); print $5 }' <<<"$entry")
+        if [[ $entry != "$own" && -n $url ]] && endpoint=$url has_quorum </dev/null; then
+            serving=$((serving + 1))
+        fi
+    done <<<"$voters"
+    [ $((2 * serving)) -gt "$count" ]
 }
 
 remove_member() {

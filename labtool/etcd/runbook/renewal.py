@@ -6,6 +6,7 @@ A certificate keeps its key and names, so no private key leaves its node.
 from __future__ import annotations
 
 import posixpath
+import time
 from collections import defaultdict
 from collections.abc import Sequence
 from dataclasses import dataclass, field
@@ -102,12 +103,14 @@ def expired(nodes: Sequence[Node]) -> list[Issuer]:
 
 
 def _require_same_time(nodes: Sequence[Node]) -> None:
-    by_time = sorted(nodes, key=lambda node: node.facts["time"])
-    earliest, latest = by_time[0], by_time[-1]
-    if latest.facts["time"] - earliest.facts["time"] > _MAX_CLOCK_DIFFERENCE:
+    """Compare with this computer too, because all nodes can have the same wrong time."""
+    latest = max(nodes, key=lambda node: node.facts["time"])
+    times = {node.name: node.facts["time"] for node in nodes} | {"this computer": time.time()}
+    earliest = min(times, key=times.__getitem__)
+    if latest.facts["time"] - times[earliest] > _MAX_CLOCK_DIFFERENCE:
         raise LabtoolError(
             f"certificates appear expired, but the clock of {latest.name} is more than an hour "
-            f"ahead of that of {earliest.name}",
+            f"ahead of that of {earliest}",
             next_step="correct the clocks, and run this command again",
         )
 
@@ -119,7 +122,8 @@ def _key_file(authority: x509.Certificate, node: Node) -> str:
 
 def _issuer(authority: x509.Certificate, nodes: Sequence[Node]) -> Issuer:
     trusting = [node for node in nodes if _positions(authority, node)]
-    node = max(trusting, key=lambda node: bool(_key_file(authority, node)))
+    # A new key belongs on a member. A node with only an API server does not hold etcd's CA.
+    node = max(trusting, key=lambda n: (bool(_key_file(authority, n)), bool(n.running(ETCD))))
     return Issuer(authority, node, _key_file(authority, node))
 
 
@@ -234,7 +238,7 @@ def _joined(lines: dict[str, list[str]]) -> dict[str, str]:
 
 
 def _restart(node: Node) -> str:
-    steps = ("require_files", "note_quorum", *stop_steps(node), *start_steps(node))
+    steps = ("require_files", "keep_quorum", "note_quorum", *stop_steps(node), *start_steps(node))
     return shell.step(*steps)
 
 
@@ -294,8 +298,13 @@ def procedure(nodes: Sequence[Node], directory: str) -> Procedure:
         ),
     ]
     undo = {node.name: _undo(node, commands.files[node.name]) for node in changed}
+    undone = [
+        *edits,
+        *effects.on_components(Verb.START, ETCD, (n for n in restarted if not n.etcd.is_stopped)),
+        *effects.on_components(Verb.START, API, clients),
+    ]
     way_back = [
-        Stage("Put the old certificates back", "Whatever was stopped starts again.", undo, edits)
+        Stage("Put the old certificates back", "Whatever was stopped starts again.", undo, undone)
     ]
     return Procedure(stages, way_back, "The old certificates remain expired. No data changes.")
 

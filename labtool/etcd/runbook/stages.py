@@ -9,6 +9,7 @@ from __future__ import annotations
 import hashlib
 import posixpath
 from collections.abc import Iterable, Sequence
+from dataclasses import replace
 
 from labtool.clients.nodes.services import API, ETCD
 from labtool.console import shell_word
@@ -71,6 +72,12 @@ def _stop(decision: Decision, member: Member) -> str:
         else:
             return shell.step(*steps, "add_quota_variable", unit=etcd.name)
     return shell.step(*steps)
+
+
+def _stop_to_replace(decision: Decision, member: Member) -> str:
+    """Return the commands that stop a member. Only the quorum of a separate cluster may be lost."""
+    check = [shell.step("keep_quorum")] if member.shares_history(decision.first) else []
+    return "\n".join([*check, _stop(decision, member)])
 
 
 def _snapshots(decision: Decision, required: Sequence[Member]) -> Stage:
@@ -160,9 +167,9 @@ def _start_as_before(members: Iterable[Member], clients: Iterable[Node]) -> list
 
 
 def _restart(decision: Decision, member: Member, *, is_rolling: bool) -> str:
-    before = ["require_all_members"] if is_rolling else []
+    before = "require_all_members" if is_rolling else "keep_quorum"
     parts = [
-        shell.step(*before, "require_files", "note_quorum"),
+        shell.step(before, "require_files", "note_quorum"),
         _stop(decision, member),
         shell.step(*start_steps(member.node)),
     ]
@@ -182,7 +189,7 @@ def _repair(decision: Decision) -> Procedure:
     stop = Stage(
         "Stop the members to replace, and preserve their data",
         "The other members keep theirs.",
-        {member.name: _stop(decision, member) for member in replaced},
+        {member.name: _stop_to_replace(decision, member) for member in replaced},
         effects.stop_and_preserve(_nodes(replaced)),
     )
     # A member to replace stops first, so that no other copies its data, unless it has to vote.
@@ -321,6 +328,12 @@ def _restored_id(member: Member, token: str) -> str:
     return hashlib.sha1(text.encode(), usedforsecurity=False).hexdigest()[:16].lstrip("0")
 
 
+def _unless_recovered(stage: Stage) -> Stage:
+    """Repeat a check of the first stage, because the members can regain their quorum after it."""
+    check = shell.step("require_still_broken")
+    return replace(stage, commands={n: f"{check}\n{own}" for n, own in stage.commands.items()})
+
+
 def _rebuild(decision: Decision, directory: str) -> Procedure:
     first, clients = decision.first, _api_nodes(decision)
     others = [member for member in decision.members if member is not first]
@@ -337,17 +350,18 @@ def _rebuild(decision: Decision, directory: str) -> Procedure:
         {node.name: _stop_clients(node) for node in clients},
         effects.on_components(Verb.STOP, API, clients),
     )
+    stop_members = Stage(
+        "Stop etcd, and preserve every data directory",
+        "Each copy is compared with its original.",
+        {member.name: _stop(decision, member) for member in (*others, first)},
+        effects.stop_and_preserve(_nodes([*others, first])),
+    )
     etcd_address = "".join(shell.addresses([first.node.etcd.endpoint]))
     stages = [
         *([] if is_from_member else _upload(decision, directory, token)),
-        stop_clients,
+        _unless_recovered(stop_clients),
         _snapshots(decision, [first] if is_from_member and _method(first) == SNAPSHOT else []),
-        Stage(
-            "Stop etcd, and preserve every data directory",
-            "Each copy is compared with its original.",
-            {member.name: _stop(decision, member) for member in (*others, first)},
-            effects.stop_and_preserve(_nodes([*others, first])),
-        ),
+        _unless_recovered(stop_members),
         *([_build_stage(decision, token)] if is_from_member else []),
         Stage(
             f"Start the new cluster on {first.name}",

@@ -168,8 +168,17 @@ require_all_members() {
     once retry 60 "another member is down, so this one must not stop" ctl endpoint status --cluster
 }
 
+# The guard knows only the members that served when the runbook was written.
+keep_quorum() {
+    if [ ! -e accept-outage ] && is_listening "$peer_address" && has_quorum 2>/dev/null; then
+        retry 60 "etcd would lose its quorum without $node; first start the members that are down. To stop it anyway: sudo touch $PWD/accept-outage" has_spare_vote
+    fi
+}
+
 require_files() {
-    [ -e "$snap_dir/db" ] || [ -e snapshot.db ] || fail "$snap_dir/db is missing, so a restart could lose data; write a new runbook"
+    if [ ! -e "$snap_dir/db" ] || ! has_log; then
+        fail "the database or the write-ahead log is missing, so etcd could start as a new cluster; write a new runbook"
+    fi
 }
 
 disable_force_new_cluster() {

@@ -479,6 +479,21 @@ def test_wiped_member_joins_before_the_others_restart_with_a_higher_quota(create
 
 
 @variant
+def test_member_to_replace_keeps_running_if_another_has_failed_since(create):
+    cluster = create()
+    n1, _, n3 = cluster.nodes
+    steps = blocks(cluster.runbook(replace=["n2"]))
+    *earlier, stop = through(steps, "Stop the members")
+    paste(cluster.shell, earlier)
+    n3.kill()
+    assert "would lose its quorum" in attempt(cluster.shell, "n2", stop.commands)[1]
+    n1.eventually("put", LATE, "x")
+    n3.start()
+    paste(cluster.shell, steps)
+    cluster.assert_has(EARLY, LATE)
+
+
+@variant
 def test_member_to_replace_votes_until_another_is_back(create):
     cluster = create()
     cluster.nodes[2].kill()

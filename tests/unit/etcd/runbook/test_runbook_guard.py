@@ -93,3 +93,43 @@ def test_key_goes_to_no_node_without_a_member():
     procedure = Procedure([Stage("", "", {"n1": "cat"}, [sending])], [], "")
     with pytest.raises(LabtoolError, match="private key"):
         approval.require(start(Action.REBUILD, cluster(3)), procedure)
+
+
+RECOVERIES = {
+    "replace": lambda: repair(cluster(3), replace=["n2"]),
+    "restart": lambda: repair(cluster(3, down=["n3"]), replace=["n2"]),
+    "rolling": lambda: repair(cluster(3, **{"force-new-cluster": "true"})),
+    "rebuild": lambda: start(Action.REBUILD, cluster(3)),
+}
+# The commands that matter to the guard, and the effects of which a stage must then declare one.
+DECLARATIONS = {
+    "preserve_data": {(Verb.CREATE, Target.ETCD_DATA)},
+    "install_data": {(Verb.REPLACE, Target.ETCD_DATA), (Verb.CHANGE, Target.ETCD_DATA)},
+    "touch member-stopped": {(Verb.STOP, Target.COMPONENT), (Verb.RESTART, Target.COMPONENT)},
+    "stop_control_plane": {(Verb.STOP, Target.COMPONENT), (Verb.RESTART, Target.COMPONENT)},
+    "start_etcd": {(Verb.START, Target.COMPONENT), (Verb.RESTART, Target.COMPONENT)},
+    "promote_learner": {(Verb.CREATE, Target.ETCD_MEMBER)},
+}
+
+
+@pytest.mark.parametrize("name", RECOVERIES)
+def test_each_block_declares_what_its_commands_do(name):
+    procedure = stages.procedure(RECOVERIES[name](), "/work")
+    for stage in (*procedure.stages, *procedure.way_back):
+        for node, commands in stage.commands.items():
+            declared = {(x.verb, x.target) for x in stage.effects if x.node == node}
+            undeclared = [c for c, x in DECLARATIONS.items() if c in commands and not x & declared]
+            assert not undeclared, f"{stage.title} on {node}"
+
+
+@pytest.mark.parametrize("name", RECOVERIES)
+def test_each_block_that_stops_a_member_first_checks_the_cluster_again(name):
+    checks = ("has_spare_vote", "endpoint status --cluster", "has a quorum again")
+    blocks = [
+        commands.partition("stop_member")[0]
+        for stage in stages.procedure(RECOVERIES[name](), "/work").stages
+        for commands in stage.commands.values()
+        if "touch member-stopped" in commands
+    ]
+    assert blocks
+    assert all(any(check in block for check in checks) for block in blocks)

@@ -1,7 +1,9 @@
 """A runbook neither discards data without a choice, nor mixes two histories."""
 
 import hashlib
+import os
 import subprocess
+import time
 from dataclasses import replace
 from pathlib import Path
 
@@ -11,6 +13,7 @@ from labtool.clients.nodes.services import API, Service
 from labtool.errors import LabtoolError
 from labtool.etcd.runbook import choices, decision, nodes, renewal, shell, stages
 from labtool.etcd.runbook.survey import Member
+from labtool.model.pki.certificates import new_key, self_signed
 from labtool.node_scripts import etcd_wal
 
 LISTED = [{"id": n, "name": f"n{n}", "peerURLs": [f"http://n{n}:2380"]} for n in (1, 2, 3)]
@@ -339,3 +342,66 @@ def test_binaries_of_the_node_must_have_the_minor_version_of_the_image(tmp_path,
         (tmp_path / tool).chmod(0o755)
     output = run(tmp_path, "crictl() { false; }; binary_dir=$PWD image=etcd:3.6.4-0; find_tools")
     assert ("is not etcd 3.6" in output) == (version == "3.5.9")
+
+
+@pytest.mark.parametrize(
+    ("voters", "down", "is_stopped"),
+    [(3, "", True), (3, "n3", False), (5, "n3", True), (5, "n3 n4", False), (1, "", True)],
+)
+def test_member_stops_only_if_the_others_are_still_a_quorum(tmp_path, voters, down, is_stopped):
+    rows = [f"{n}, started, n{n}, p{n}, n{n},x, false" for n in range(1, voters + 1)]
+    (tmp_path / "members").write_text("\n".join([*rows, "9, started, n9, p9, n9, true\n"]))
+    commands = f"""node=n1 endpoint=n1 peer_urls=p1
+    ctl() {{ [[ " {down} " != *" $endpoint "* ]] && cat members; }}
+    sleep() {{ SECONDS=$((SECONDS + 60)); }}
+    {shell.step("keep_quorum")}
+    stop_etcd"""
+    output = run(tmp_path, commands, listens="true")
+    assert ("stop_etcd" in output, "lose its quorum" in output) == (is_stopped, not is_stopped)
+
+
+@pytest.mark.parametrize("missing", ["db", "0.wal"])
+def test_member_without_its_database_or_log_is_not_restarted(tmp_path, missing):
+    for name in {"db", "0.wal", "snapshot.db"} - {missing}:
+        (tmp_path / name).touch()
+    assert "could start as a new cluster" in run(tmp_path, shell.step("require_files"))
+
+
+@pytest.mark.parametrize("stage", ["2", "B1"])
+def test_runbook_stops_once_another_has_acted_on_the_node(tmp_path, stage):
+    own, other = (tmp_path / f"labtool-recovery-{name}/n1" for name in "ab")
+    for directory in (own, other):
+        directory.mkdir(parents=True)
+
+    def paste(directory, number):
+        block = f"node=n1 stages=(1 2 3) way_back=(B1); begin {number} n1; finish"
+        return run(directory, block)
+
+    assert paste(own, "1").startswith("OK")
+    os.utime(own / "started", (0, 0))
+    assert all(paste(other, number).startswith("OK") for number in "12")
+    assert "labtool-recovery-b has run here since" in paste(own, stage)
+    assert not (own / "turned-back").exists()
+    assert paste(other, "3").startswith("OK")
+    (own / "started").touch()
+    assert paste(own, stage).startswith("OK")
+
+
+def test_nothing_is_renewed_if_all_nodes_are_ahead_of_this_computer():
+    def node_at(offset):
+        return replace(member(1, 9).node, facts={"time": time.time() + offset})
+
+    renewal._require_same_time([node_at(0)])
+    with pytest.raises(LabtoolError, match="ahead of that of this computer"):
+        renewal._require_same_time([node_at(2 * 365 * 86400)])
+
+
+def test_key_of_a_new_ca_is_created_on_a_member():
+    authority = self_signed("etcd-ca", new_key("ecdsa")).certificate
+
+    def trusting(name, component, flag):
+        service = Service(component, component, {flag: "/ca.crt"}, {}, ())
+        return nodes.Node(name, None, (), {}, (service,), {"/ca.crt": [authority]})
+
+    hosts = [trusting("m1", API, "etcd-cafile"), trusting("e1", "etcd", "trusted-ca-file")]
+    assert renewal._issuer(authority, hosts).node.name == "e1"
