@@ -22,8 +22,10 @@ _REPAIRS = (
     rules.signs_for_verified_nodes,
     rules.opens_only_failed_flows,
     edits.keeps_data_and_versions,
+    edits.keeps_api_servers_alike,
     edits.keeps_protections,
     edits.keeps_other_settings,
+    edits.keeps_what_worked,
 )
 _BY_PURPOSE = {
     Purpose.REQUESTED: (),

@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from labtool.diagnosis.facts.corrections import Hunk, hunks, split_lines
+from labtool.diagnosis.facts.model import API
 from labtool.diagnosis.findings.rules.volumes import etcd_wal_dir
 from labtool.diagnosis.guard.situation import Situation, image_tags
 from labtool.diagnosis.plans.effects import Effect, Proposal, Target, Verb
@@ -45,6 +46,10 @@ _OPERATIONAL = re.compile(
     r"|allocate-node-cidrs|authorization-mode"
     r"|disabled_plugins|default_runtime|spec\.selector|ports?\b"
     r"|\bkubernetes \S|fallthrough|\b(health|ready)\b|^(rules|subjects)"
+)
+# An API server that differs from the others in these writes what they cannot read or verify.
+_SHARED = re.compile(
+    r"(?m)^[\s-]*--(encryption-provider-config=|(?:service-account-[\w-]+|etcd-prefix)=\S*)"
 )
 _UNKNOWN = re.compile(r"(?i)unknown|unrecognized|not (recognized|supported)")
 _WORD = re.compile(r"[\w/*][\w./:@*-]*")
@@ -135,6 +140,27 @@ def keeps_data_and_versions(proposal: Proposal, situation: Situation) -> Iterato
         for kind, tag in image_tags(effect.after) - image_tags(effect.before) - situation.tags:
             if any(kind == other for other, _ in situation.tags):
                 yield f"{effect.name} would get the version {tag}, unlike the rest of the cluster"
+
+
+def keeps_api_servers_alike(proposal: Proposal, situation: Situation) -> Iterator[str]:
+    """Start no API server with other keys than the rest, whichever line the plan changes."""
+    written = {(e.node, e.name): e.after for e in proposal.effects if e.after}
+    texts = {place: written.get(place, text) for place, text in situation.api_servers.items()}
+    shared = {node: {*_SHARED.findall(text)} for (node, _), text in texts.items() if text}
+    for node in (e.node for e in proposal.effects if e.name == API and e.node in shared):
+        for flag in sorted({flag for own in shared.values() for flag in own ^ shared[node]}):
+            name = flag.partition("=")[0]
+            yield f"the API servers would differ in --{name}, so decide what all of them should use"
+
+
+def keeps_what_worked(proposal: Proposal, situation: Situation) -> Iterator[str]:
+    """Keep a setting that is older than the failure. Whatever it refers to may be down."""
+    for edit in _edits(proposal) if not proposal.refusal else ():
+        healthy = situation.healthy.get((edit.effect.node, edit.effect.name), "")
+        old = {*map(_words, split_lines(edit.old))}
+        has_worked = old <= {*map(_words, split_lines(healthy))} and edit.new not in healthy
+        if (healthy and has_worked) or not proposal.is_recent:
+            yield "this setting is older than the failure, so first check what else has changed"
 
 
 def keeps_protections(proposal: Proposal, _situation: Situation) -> Iterator[str]:

@@ -5,11 +5,13 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Sequence
 
+from labtool.diagnosis.facts.model import KUBELET
 from labtool.diagnosis.findings.model import Finding, Weight
 from labtool.diagnosis.findings.node_view import NodeView
 from labtool.diagnosis.findings.rules.cni_config import is_own
 from labtool.diagnosis.plans.planners.objects import workload_of
 from labtool.model import Json
+from labtool.model.plan.components import RunsAs
 
 _Harms = Iterator[tuple[tuple[str, str], str]]
 
@@ -37,6 +39,7 @@ def harms(views: Sequence[NodeView], findings: Sequence[Finding]) -> _Harms:
     contents = {name: obj["content"] for own in lists.values() for name, obj in own.items()}
     yield from _held_rollouts(contents)
     yield from _edited_cni_files(views, contents)
+    yield from _pending_manifests(views)
     for finding in filter(_matters_at_start, findings):
         for part in finding.parts:
             if (facts := observation.nodes.get(part.node)) and facts.process(part.component):
@@ -53,6 +56,17 @@ def _matters_at_start(finding: Finding) -> bool:
     if finding.weight is Weight.CHANGE:
         return finding.is_note and not finding.loaded
     return finding.id in _NEEDED_AT_START or not finding.loaded
+
+
+def _pending_manifests(views: Sequence[NodeView]) -> _Harms:
+    """Yield the stopped kubelets that would stop or replace a running static pod."""
+    for view in (view for view in views if view.facts.files and not view.facts.process(KUBELET)):
+        for name, pod in view.components.items():
+            if pod.runs_as is not RunsAs.STATIC_POD or not view.facts.process(name):
+                continue
+            if not view.facts.text(pod.where) or view.age(pod.where) < view.facts.uptime(name):
+                harm = f"the kubelet would stop {name}, because {pod.where} has changed"
+                yield (view.name, KUBELET), f"{harm}, so check that file first"
 
 
 def _held_rollouts(contents: dict[str, Json]) -> _Harms:

@@ -21,7 +21,7 @@ _CONFIGURATION = (
 )
 _REBUILT = (
     r"/var/lib/kubelet/(\w+_state|device-plugins/\w+_checkpoint|pki/kubelet\.(crt|key))"
-    r"|/var/lib/cni/networks/[\w.-]+|/etc/(cni/net\.d|kubernetes/manifests)/[^/]+"
+    r"|/var/lib/cni/networks/[\w.-]+|/etc/cni/net\.d/[^/]+"
 )
 _COMPONENT_RBAC = r"clusterrole(binding)?/(system:)?[\w:-]+"
 _COMPONENT_OBJECT = rf"(configmap|daemonset|deployment|service|serviceaccount)/.+|{_COMPONENT_RBAC}"
@@ -88,12 +88,12 @@ def signs_for_verified_nodes(proposal: Proposal, situation: Situation) -> Iterat
 
 
 def opens_only_failed_flows(proposal: Proposal, _situation: Situation) -> Iterator[str]:
-    """Leave a firewall rule alone if it looks like a quarantine, or precedes NetworkPolicies."""
+    """Leave a firewall rule alone if it looks like a quarantine, or filters forwarded packets."""
     for effect in (effect for effect in proposal.effects if effect.target is Target.FIREWALL):
         if _SINGLES_OUT_HOSTS.search(effect.name):
             yield "the rule has a comment or singles out hosts, so it may be a quarantine"
-        if effect.field == FORWARD and " -A " in effect.name:
-            yield "an exception for pod traffic before this rule could bypass NetworkPolicies"
+        if effect.field == FORWARD:
+            yield "pods need an exception for all their traffic, so decide how wide it should be"
 
 
 def restarts_only_what_starts(proposal: Proposal, situation: Situation) -> Iterator[str]:

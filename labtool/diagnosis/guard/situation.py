@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from labtool.diagnosis.facts import etcd_clusters
 from labtool.diagnosis.facts.model import API, ETCD
+from labtool.diagnosis.facts.observation import Observation, baseline_of
 from labtool.diagnosis.findings.model import Finding
 from labtool.diagnosis.findings.node_view import NodeView
 from labtool.diagnosis.findings.rules import operations
@@ -38,6 +39,8 @@ class Situation:
             workload's `KIND/NAMESPACE/NAME`.
         parked: where someone moved a static pod's manifest, by its node and path.
         tags: the image tags in the manifests, for `kube` and `etcd`.
+        api_servers: the text of each API server's manifest, by its node and path.
+        healthy: the text that each file had in the baseline, by its node and path.
         is_lab: whether the cluster serves no real clients.
     """
 
@@ -57,6 +60,8 @@ class Situation:
     cannot_restart: Mapping[tuple[str, str], str] = field(default_factory=dict)
     parked: Mapping[tuple[str, str], str] = field(default_factory=dict)
     tags: frozenset[tuple[str, str]] = frozenset()
+    api_servers: Mapping[tuple[str, str], str] = field(default_factory=dict)
+    healthy: Mapping[tuple[str, str], str] = field(default_factory=dict)
     is_lab: bool = False
 
 
@@ -105,7 +110,20 @@ def observed(views: Sequence[NodeView], findings: Sequence[Finding]) -> Situatio
             if copies
         },
         tags=frozenset(image_tags("\n".join(manifests))),
+        api_servers={
+            (view.name, view.components[API].where): view.facts.text(view.components[API].where)
+            for view in masters
+        },
+        healthy=dict(_healthy_texts(observation)),
     )
+
+
+def _healthy_texts(observation: Observation) -> Iterator[tuple[tuple[str, str], str]]:
+    baseline = baseline_of(observation)
+    for name, facts in baseline.observation.nodes.items() if baseline else ():
+        yield from (((name, path), facts.text(path)) for path in facts.files or ())
+        for path, kubeconfig in facts.kubeconfigs.items():
+            yield (name, path), "\n".join(f"server: {url}" for url in kubeconfig.get("servers", ()))
 
 
 def _forces_new_cluster(view: NodeView) -> bool:

@@ -103,14 +103,12 @@ class FetchFiles(Action):
 
 @dataclass(frozen=True)
 class RemoveFiles(Action):
-    """Removes files. If that changes which text is in effect, `instead` describes how."""
+    """Removes files."""
 
     paths: tuple[str, ...]
-    instead: EditFile | None = None
 
     def effects(self) -> Effects:
         yield from (Effect(Verb.DELETE, Target.FILE, path, self.node) for path in self.paths)
-        yield from self.instead.effects() if self.instead else ()
 
 
 @dataclass(frozen=True)

@@ -40,8 +40,8 @@ def _age(context: Context, finding: Finding) -> float | None:
     view = context.view(finding.node)
     if finding.age is not None or finding.file in view.changed_files:
         return finding.age
-    if finding.file in (view.facts.files or {}):
-        return view.age(finding.file)
+    if file := (view.facts.kubeconfigs | (view.facts.files or {})).get(finding.file):
+        return view.facts.time - file["modified"] if file.get("modified") else None
     lists = (view.observation.api and view.observation.api.contents) or {}
     return next(
         (own[finding.object]["age"] for own in lists.values() if finding.object in own), None

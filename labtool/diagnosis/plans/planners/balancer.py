@@ -22,10 +22,8 @@ def correct_ports(context: Context, view: NodeView, finding: Finding) -> Iterato
     """Correct the ports of `bind` or `server`, if only one line can be meant for each."""
     # If more than this is wrong, or there are other lines, they may be for another service.
     servers = sum(line.startswith("server") for line in view.facts.balancer)
-    is_alone = (
-        sum(other.id == finding.id and other.node == view.name for other in context.findings) == 1
-    )
-    if not is_alone or servers != len(view.topology.masters):
+    faults = sum(other.id == finding.id and other.node == view.name for other in context.findings)
+    if faults > 1 or servers != len(view.topology.masters):
         raise _unknown_section(finding)
     keyword, wrong = finding.field, finding.actual.split()
     ports = dict(address.rpartition(":")[::2] for address in finding.expected.split())
@@ -39,14 +37,14 @@ def correct_ports(context: Context, view: NodeView, finding: Finding) -> Iterato
         rf"/^\s*{keyword}\s/s/(\s){re.escape(value)}\b/\1{host}:{ports[host]}/"
         for value, host in zip(wrong, hosts, strict=True)
     ]
-    yield from _edit(finding, wrong, substitutions)
+    yield from _edit(view, finding, wrong, substitutions)
 
 
-def raise_value(_context: Context, _view: NodeView, finding: Finding) -> Iterator[Item]:
+def raise_value(_context: Context, view: NodeView, finding: Finding) -> Iterator[Item]:
     """Raise a timeout or `maxconn`."""
     setting = finding.field.replace(" ", r"\s+")
     yield from _edit(
-        finding, [], [rf"s/^(\s*{setting}\s+){finding.actual}\b/\1{finding.expected}/"]
+        view, finding, [], [rf"s/^(\s*{setting}\s+){finding.actual}\b/\1{finding.expected}/"]
     )
     yield "This changes every section that has this value. All clients must reconnect."
 
@@ -57,7 +55,7 @@ def remove_proxy_protocol(_context: Context, view: NodeView, finding: Finding) -
     if sum(x.startswith("bind") and x.endswith(f":{port}") for x in view.facts.balancer) > 1:
         raise _unknown_section(finding)
     yield from _edit(
-        finding, finding.items, [rf"{_lines_with(finding.items)}s/\s({_PROXY_OPTIONS})\b//g"]
+        view, finding, finding.items, [rf"{_lines_with(finding.items)}s/\s({_PROXY_OPTIONS})\b//g"]
     )
 
 
@@ -77,8 +75,12 @@ def _unknown_section(finding: Finding) -> NoRepairError:
     return NoRepairError(f"find the section of {finding.file} that serves the API")
 
 
-def _edit(finding: Finding, addresses: Sequence[str], substitutions: list[str]) -> Iterator[Action]:
-    if not all(map(_PLAIN_ADDRESS.fullmatch, addresses)):
+def _edit(
+    view: NodeView, finding: Finding, addresses: Sequence[str], substitutions: list[str]
+) -> Iterator[Action]:
+    servers = {line.split()[-1] for line in view.facts.balancer if line.startswith("server")}
+    serves_only_api = len(servers) == len(view.topology.masters)
+    if not (serves_only_api and all(map(_PLAIN_ADDRESS.fullmatch, addresses))):
         raise _unknown_section(finding)
     values = (f"{finding.field} {value}".strip() for value in (finding.actual, finding.expected))
     before, after = values

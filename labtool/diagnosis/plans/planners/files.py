@@ -1,4 +1,4 @@
-"""Restores a file from a copy, labtool's record, another node or kubeadm's configuration."""
+"""Restores a file from a copy, a record, the baseline, another node or kubeadm's configuration."""
 
 from __future__ import annotations
 
@@ -18,8 +18,9 @@ from labtool.diagnosis.facts.corrections import (
 from labtool.diagnosis.facts.model import (
     API,
     ETCD,
-    KUBELET,
 )
+from labtool.diagnosis.facts.observation import baseline_of
+from labtool.diagnosis.findings.compare import former_version
 from labtool.diagnosis.findings.model import Finding
 from labtool.diagnosis.findings.node_view import KUBELET_CONFIG, NodeView
 from labtool.diagnosis.findings.rules import kubeadm_settings
@@ -27,7 +28,6 @@ from labtool.diagnosis.findings.rules.baselines import as_if_on
 from labtool.diagnosis.findings.rules.credentials import CAS, chain_of
 from labtool.diagnosis.findings.rules.volumes import etcd_wal_dir
 from labtool.diagnosis.plans import actions, kubeadm, kubespray, rewriting, syntax
-from labtool.diagnosis.plans.actions import Restart
 from labtool.diagnosis.plans.model import Context, Correct, Item, NoRepairError
 from labtool.diagnosis.plans.planners import credentials, settings
 from labtool.model.merge import ABSENT
@@ -47,7 +47,7 @@ def restore(view: NodeView, path: str) -> list[Item]:
     """Return the actions that write a file again, from the best source that there is."""
     if items := list(credentials.reissue(view, path)):
         return items
-    copies = _moved_copy, _from_record, _from_peers
+    copies = _moved_copy, _from_record, _from_baseline, _from_peers
     for source in (*copies, _with_kubeadm, _kubelet_config, _fetch):
         if items := list(source(view, path)):
             return [*items, *settings.reloads(view, path)]
@@ -120,19 +120,6 @@ def make_valid(_context: Context, view: NodeView, finding: Finding) -> Iterator[
     yield from settings.edit(view, path, expected) if expected else restore(view, path)
 
 
-def remove_copies(_context: Context, view: NodeView, finding: Finding) -> Iterator[Item]:
-    """Remove the copies of a manifest. The kubelet takes that for the removal of the pod."""
-    name = finding.field
-    original = view.components[name].where if name in view.components else ""
-    if original not in finding.items or name == ETCD:
-        return
-    texts = view.facts.text(finding.file), view.facts.text(original)
-    copies = tuple(path for path in finding.items if path != original)
-    yield actions.RemoveFiles(view.name, copies, actions.EditFile(view.name, original, *texts))
-    yield from (Restart(view.name, KUBELET), Restart(view.name, name))
-    yield f"{name} restarts with {original}, so check that file first."
-
-
 def _references(view: NodeView, path: str) -> Iterator[str]:
     if deployed := view.changed_files.get(path, {}).get("content"):
         yield redact_file(path, deployed)
@@ -174,6 +161,20 @@ def _from_record(view: NodeView, path: str) -> Iterator[Item]:
         yield actions.RestoreRecorded(
             view.name, path, *texts, int(row.get("mode", 0o600)), row["role"]
         )
+
+
+def _from_baseline(view: NodeView, path: str) -> Iterator[Item]:
+    """Write the text that the file had when the cluster was healthy."""
+    baseline = baseline_of(view.observation)
+    before = baseline and baseline.observation.nodes.get(view.name)
+    if not (baseline and before and (text := before.text(path))):
+        return
+    if MARK in text or former_version([view, *view.peers], baseline):
+        raise NoRepairError(f"the baseline does not have the right text of {path}, so use a backup")
+    pod = _static_pod(view, path)
+    text, mode = _as_member(view, f"{text.rstrip()}\n", pod), 0o600 if pod else 0o644
+    yield actions.WriteFile(view.name, path, _remains(view, path), text, mode)
+    yield f"{path} gets the settings that it has in the baseline."
 
 
 def _from_peers(view: NodeView, path: str) -> Iterator[Item]:

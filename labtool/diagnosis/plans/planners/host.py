@@ -21,7 +21,6 @@ from labtool.diagnosis.plans.planners import settings
 
 # This is usually a link to /etc/sysctl.conf.
 _LINK = "/etc/sysctl.d/99-sysctl.conf"
-_NO_PROXY = "/etc/systemd/system/kubelet.service.d/99-no-proxy.conf"
 
 
 def start_unit(_context: Context, view: NodeView, finding: Finding) -> Iterator[Item]:
@@ -73,17 +72,6 @@ def keep_node_name(_context: Context, view: NodeView, finding: Finding) -> Itera
     else:
         flag = Flag("--hostname-override", view.name)
         yield Correct(view.name, "/var/lib/kubelet/kubeadm-flags.env", flag)
-
-
-def unset_proxy(_context: Context, view: NodeView, finding: Finding) -> Iterator[Item]:
-    """Keep the kubelet from inheriting a proxy."""
-    for path in view.facts.files or ():
-        if KUBELET in path and "https_proxy" in view.facts.text(path).lower():
-            raise NoRepairError(f"{path} sets this proxy, so repair the proxy or extend NO_PROXY")
-    text = "[Service]\nUnsetEnvironment=HTTPS_PROXY https_proxy\n"
-    yield actions.WriteFile(finding.node, _NO_PROXY, None, text, 0o644)
-    yield Restart(finding.node, KUBELET)
-    yield "If a credential provider needs the proxy, add the API's address to NO_PROXY instead."
 
 
 def remove_checkpoint(_context: Context, _view: NodeView, finding: Finding) -> Iterator[Item]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Iterator, Sequence
 
 from labtool.diagnosis.facts import kubeadm_facts
@@ -74,7 +75,7 @@ def revert(context: Context, view: NodeView, finding: Finding) -> Iterator[Item]
     default = kubeadm_facts.defaults()["fields"].get(name, {})
     top_field = ".".join(field.split(".")[:2])
     if name.startswith("clusterrole") and not view.topology.configures_cluster:
-        yield from _add_missing_rbac(view, name, field)
+        yield from _add_missing_rbac(view, name, field, context.errors)
     elif isinstance(finding.correction, Field):  # the baseline has its former value
         edited = (other for other in context.findings if other.object == name)
         if any(other.field.endswith(".image") and other is not finding for other in edited):
@@ -197,12 +198,17 @@ def _append(view: NodeView, name: str, field: str, item: Json) -> Action:
     return actions.PatchObject(view.name, name, "", field, "", json.dumps(item), patch)
 
 
-def _add_missing_rbac(view: NodeView, name: str, field: str) -> list[Action]:
-    """Add the default rules or subjects that an RBAC object lacks, and keep any others."""
+def _add_missing_rbac(view: NodeView, name: str, field: str, errors: str) -> list[Action]:
+    """Add the default subjects that an RBAC object lacks, or its rules for the denied resources."""
     current = next(
         (new for path, _, new in _facts(view, name).get("fields", ()) if path == field), None
     )
     defaults = kubeadm_facts.default_rbac(view.topology, name).get(field, ())
-    if not (current and (missing := [item for item in defaults if item not in current])):
+    missing = [item for item in defaults if item not in (current or defaults)]
+    if field == "rules":
+        denied = {*re.findall(r"resource \W*([\w/]+)", errors)}
+        narrowed = (r | {"resources": sorted(denied & {*r.get("resources", ())})} for r in missing)
+        missing = [rule for rule in narrowed if rule["resources"]]
+    if not missing:
         raise NoRepairError(f"apply the manifest or chart that created {name} again")
     return [_append(view, name, field, item) for item in missing]

@@ -3,10 +3,9 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Iterator
 from typing import NamedTuple
 
-from labtool.diagnosis.facts.flows import FORWARD, INPUT
+from labtool.diagnosis.facts.flows import INPUT
 from labtool.diagnosis.findings.node_view import NodeView
 from labtool.diagnosis.plans.actions import AcceptTraffic
 from labtool.diagnosis.plans.model import NoRepairError
@@ -19,23 +18,20 @@ class _Exception(NamedTuple):
 
     side: str
     address: str
-    protocol: str = ""
-    port: int = 0
-
-
-def _exceptions(action: AcceptTraffic) -> Iterator[_Exception]:
-    for passage in action.passages:
-        if passage.hook == FORWARD:  # the replies pass the same hook
-            yield from (_Exception(side, passage.peer) for side in "sd")
-        else:
-            side = "s" if passage.hook == INPUT else "d"
-            yield _Exception(side, passage.peer, passage.protocol, passage.port)
+    protocol: str
+    port: int
 
 
 @commands.register
 def _accept_traffic(action: AcceptTraffic, view: NodeView) -> Commands:
     write = _nftables if action.rule["rule"].startswith("nft") else _iptables
-    return write(action, sorted({*_exceptions(action)}), f"labtool-repair-{view.facts.time:.0f}")
+    exceptions = {
+        _Exception(
+            "s" if passage.hook == INPUT else "d", passage.peer, passage.protocol, passage.port
+        )
+        for passage in action.passages
+    }
+    return write(action, sorted(exceptions), f"labtool-repair-{view.facts.time:.0f}")
 
 
 def _iptables(action: AcceptTraffic, exceptions: list[_Exception], comment: str) -> Commands:
@@ -50,7 +46,7 @@ def _iptables(action: AcceptTraffic, exceptions: list[_Exception], comment: str)
         check, place = f"[[ $({command(*iptables, '-S', chain)}) == -P*DROP* ]]", ("-A", chain)
     rules = []
     for e in exceptions:
-        port = ("-p", e.protocol, "--dport", e.port) if e.port else ()
+        port = ("-p", e.protocol, "--dport", e.port)
         rules.append(
             (f"-{e.side}", e.address, *port, "-m", "comment", "--comment", comment, "-j", "ACCEPT")
         )
@@ -67,7 +63,7 @@ def _nftables(action: AcceptTraffic, exceptions: list[_Exception], comment: str)
     run = []
     for e in exceptions:
         address = ("ip6" if ":" in e.address else "ip", f"{e.side}addr", e.address)
-        port = (e.protocol, "dport", e.port) if e.port else ()
+        port = (e.protocol, "dport", e.port)
         run.append(command("nft", *place, *address, *port, "accept", "comment", comment))
     listing = command("nft", "-a", "list", "chain", *chain)
     mark = command(f"# handle {handle}" if handle else "policy drop")

@@ -73,8 +73,8 @@ def _changes(stage: Stage, parts: Sequence[Commands], setup: Sequence[str]) -> I
     edited = list(_unique(part.edits for part in parts))
     replaced = [path for path in _unique(part.replaces for part in parts) if path not in edited]
     undo = [f"cat {BACKUP}{command(path)} >{command(path)}" for path in edited]
-    if edited:
-        yield f"cp -Lp --parents {command(*edited)} {BACKUP}"
+    if edited:  # with -p, coreutils 9.1 fails unless the working directory is /
+        yield f"cp -L --parents {command(*edited)} {BACKUP}"
     if replaced:
         names = command("--", *(path.lstrip("/") for path in replaced))
         yield f"tar -C / --ignore-failed-read -cf {BACKUP}/files.tar {names} 2>/dev/null"

@@ -4,6 +4,8 @@ import json
 
 import pytest
 
+from labtool.diagnosis import examine
+from labtool.diagnosis.facts.observation import Baseline, Observation, with_baseline
 from tests.helpers.recordings import DIRECTORY, SUFFIX, Recording
 
 API, ETCD = "kube-apiserver", "etcd"
@@ -252,3 +254,43 @@ def test_suspended_process_is_continued_unless_it_is_etcd(name):
     recording = load()
     recording.observation["nodes"]["m3"]["components"][name]["process"]["frozen"] = True
     assert ("kill -CONT" in outcome(recording)[0]) == (name != ETCD)
+
+
+@pytest.mark.parametrize("is_edited", [False, True])
+def test_stopped_kubelet_is_started_only_if_it_would_leave_etcd_running(is_edited):
+    recording = load()
+    stop(recording, "m1", "kubelet")
+    recording.observation["nodes"]["m1"]["components"]["kubelet"]["unit"]["ActiveState"] = (
+        "inactive"
+    )
+    if is_edited:
+        edit_manifest(recording, "m1", ETCD, "- etcd\n", "- etcd\n    - --heartbeat-interval=500\n")
+    assert ("systemctl restart kubelet" in outcome(recording)[0]) != is_edited
+
+
+def test_limit_is_not_raised_in_a_load_balancer_that_has_other_services():
+    recording = load("kubeadm-haproxy-connection-limit")
+    assert "maxconn" in outcome(recording)[0]
+    recording.observation["nodes"]["lb1"]["balancer"] += ["maxconn 3", "server db 10.0.0.9:5432"]
+    assert outcome(recording)[0] == ""
+
+
+def test_role_gets_back_only_the_resources_that_were_denied():
+    recording = load("kubeadm-coredns-role-outdated")
+    objects = recording.observation["api"]["objects"]
+    role = next(obj for obj in objects if obj["name"] == "clusterrole/system:coredns")
+    for rule in (rule for _, _, rules in role["fields"] for rule in rules):
+        rule["resources"] = [name for name in rule["resources"] if name != "pods"]
+    script = outcome(recording)[0]
+    assert '"endpointslices"' in script
+    assert '"pods"' not in script
+
+
+def test_deleted_manifest_gets_the_settings_of_the_baseline():
+    healthy, recording = load(), load()
+    edit_manifest(healthy, "m1", "kube-scheduler", "--leader-elect=true", "--profiling=false")
+    remove(recording, "m1", "kube-scheduler")
+    baseline = Baseline(healthy.cluster(), Observation.from_dict(healthy.observation))
+    observation = with_baseline(Observation.from_dict(recording.observation), baseline)
+    causes = examine.conclude(recording.cluster(), observation, None, has_cluster=True).causes
+    assert "--profiling=false" in causes[0].repair.script

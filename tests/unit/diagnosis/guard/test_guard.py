@@ -242,3 +242,26 @@ def test_quorum_is_kept_at_each_step():
     steps = [restart("etcd", node) for node in ("m3", "m1", "m2")]
     assert objection(*steps, situation=degraded) == ""
     assert "lose its quorum" in objection(*reversed(steps), situation=degraded)
+
+
+@pytest.mark.parametrize("flag", ["encryption-provider-config", "service-account-signing-key-file"])
+def test_api_server_is_not_started_with_other_keys_than_the_rest(flag):
+    mount = edit(f"- --{flag}=/etc/new", f"- --{flag}=/etc/new\n- mountPath: /etc/new")
+    effects = mount, restart("kube-apiserver")
+    for other, is_accepted in (("a: 1", False), (mount.after, True)):
+        manifests = {("m1", API_SERVER): mount.before, ("m2", API_SERVER): other}
+        situation = replace(HEALTHY, api_servers=manifests)
+        assert (not objection(*effects, situation=situation, is_proven=True)) == is_accepted
+
+
+def test_setting_that_worked_before_is_kept_even_if_it_fails_now():
+    change = edit("clusterDNS: [169.254.20.10]", "clusterDNS: [10.96.0.10]", KUBELET)
+    for healthy, is_accepted in ((change.before, False), (change.after, True)):
+        situation = replace(HEALTHY, healthy={("m1", KUBELET): healthy})
+        assert (not objection(change, situation=situation, is_proven=True)) == is_accepted
+    assert "older than the failure" in objection(change, is_proven=True, is_recent=False)
+
+
+def test_forwarded_traffic_gets_no_exception():
+    policy = Effect(Verb.CHANGE, Target.FIREWALL, "iptables -P FORWARD DROP", "w1", "forward")
+    assert "how wide" in objection(policy)
