@@ -37,10 +37,10 @@ from failover_clients import (
     start_clients,
 )
 from failover_faults import FAULTS, Row, Testbed, applicable_rows, target_node
-from lightkube import ApiError
-from lightkube.resources.core_v1 import ConfigMap, Namespace, Pod
 
-from labtool.clients.kube import api_client, readiness
+from labtool.clients.kube import json_client, readiness
+from labtool.clients.kube.json_client import resource_path
+from labtool.clients.kube.retries import RequestError
 from labtool.model.plan.topology import Topology
 
 NAME = "bench-failover"
@@ -129,12 +129,12 @@ def measure(stage: Testbed, row: Row, seconds: float) -> Figures:
 
 def delete_written_objects(topology: Topology) -> set[str]:
     """Delete the objects that the clients created, and return the ConfigMaps' names."""
-    with api_client.client(topology, 60) as api:
-        names = {m.metadata.name or "" for m in api.list(ConfigMap, namespace=NAMESPACE)
-                 if m.metadata}  # fmt: skip
-        api.deletecollection(ConfigMap, namespace=NAMESPACE)
-        with suppress(ApiError):  # the pod was never created
-            api.delete(Pod, NEW_POD, namespace=NAMESPACE, grace_period=0)
+    with json_client.connect(topology, 60, retry=True) as api:
+        names = set(api.names("v1", "configmaps", NAMESPACE))
+        api.delete(resource_path("v1", "configmaps", NAMESPACE))
+        api.delete(
+            resource_path("v1", "pods", NAMESPACE, NEW_POD), params={"gracePeriodSeconds": 0}
+        )
     return names
 
 
@@ -276,8 +276,8 @@ def main() -> None:
                 args.json.write_text(json.dumps([asdict(f) for f in summaries], indent=1))
     finally:
         if args.lab:
-            with suppress(ApiError), api_client.client(stage.topology) as api:
-                api.delete(Namespace, NAMESPACE)
+            with suppress(RequestError), json_client.connect(stage.topology, retry=True) as api:
+                api.delete(resource_path("v1", "namespaces", name=NAMESPACE))
         else:
             labtool("delete", name, "--yes")
 

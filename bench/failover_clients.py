@@ -10,24 +10,25 @@ import threading
 import time
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
+from http import HTTPStatus
 from pathlib import Path
-from typing import Any, cast
+from typing import Any
 
-import httpx2
 import yaml
 from api_clients import CONFIG_MAPS_PATH, NAMESPACE
 from failover_faults import Testbed, run_docker
-from lightkube import ApiError, Client
-from lightkube.models.meta_v1 import ObjectMeta
-from lightkube.resources.core_v1 import Namespace, Pod
 
-from labtool.clients.kube import api_client
+from labtool.clients.kube import json_client, workloads
+from labtool.clients.kube.json_client import Api, pod_path, resource_path
+from labtool.clients.kube.retries import RequestError
+from labtool.model import Json
 from labtool.model.plan import api_urls
 from labtool.model.plan.node import Node
 from labtool.model.plan.topology import Topology
 from labtool.model.spec import versions
 from labtool.model.spec.networks import in_url
 from labtool.model.state import lab
+from labtool.wait import poll
 
 REQUEST_CLIENTS: Mapping[str, Mapping[str, Any]] = {
     "reads": {"kind": "read"},
@@ -41,7 +42,7 @@ _PID = """crictl inspect -o go-template --template '{{{{.info.pid}}}}' \
     $(crictl ps -q --label io.kubernetes.pod.name={name})"""
 # The client that creates a pod retries after this timeout.
 _RETRY_SECONDS = 3
-_NAMESPACE_SECONDS = 60
+_SETUP_SECONDS = 120
 
 
 class ClientProcess:
@@ -122,37 +123,41 @@ def _client_pod_name(node: Node) -> str:
     return f"failover-on-{node.name}"
 
 
-def _pod(topology: Topology, name: str, **placement: Any) -> Pod:
+def _pod(topology: Topology, name: str, **placement: Any) -> Json:
     """Return the manifest of an idle pod that tolerates all taints."""
     container = {"name": "pause", "image": versions.images(topology.versions)["pause"]}
     spec = {"containers": [container], "tolerations": [{"operator": "Exists"}], **placement}
     spec["automountServiceAccountToken"] = False
-    body = {"metadata": {"name": name, "namespace": NAMESPACE}, "spec": spec}
-    return cast("Pod", Pod.from_dict(body))
+    return {"metadata": {"name": name, "namespace": NAMESPACE}, "spec": spec}
 
 
-def _ensure_namespace(api: Client) -> None:
+def _create_pod(api: Api, pod: Json) -> None:
+    """Create a pod unless it exists."""
+    api.request("POST", resource_path("v1", "pods", NAMESPACE), {HTTPStatus.CONFLICT}, json=pod)
+
+
+def _ensure_namespace(api: Api) -> None:
     """Create the namespace, waiting if an earlier run's namespace is still being deleted."""
-    wanted = Namespace(metadata=ObjectMeta(name=NAMESPACE))
-    deadline = time.monotonic() + _NAMESPACE_SECONDS
-    while (namespace := api.apply(wanted, field_manager="bench")).status:
-        if namespace.status.phase == "Active":
+    path, wanted = resource_path("v1", "namespaces"), {"metadata": {"name": NAMESPACE}}
+    for _ in poll(_SETUP_SECONDS, every=0.5):
+        api.request("POST", path, {HTTPStatus.CONFLICT}, json=wanted)
+        namespace = api.find(f"{path}/{NAMESPACE}")
+        if namespace and not workloads.is_terminating(namespace):
             return
-        if time.monotonic() > deadline:
-            sys.exit(f"namespace {NAMESPACE} is still {namespace.status.phase}")
-        time.sleep(0.5)
+    sys.exit(f"namespace {NAMESPACE} is still terminating")
 
 
 def start_client_pods(topology: Topology) -> None:
     """Start a pod on each control-plane node, so that a client can use its network namespace."""
-    with api_client.client(topology) as api:
+    pods = [_pod(topology, _client_pod_name(n), nodeName=n.name) for n in topology.masters]
+    with json_client.connect(topology, retry=True) as api:
         _ensure_namespace(api)
-        for node in topology.masters:
-            api.apply(
-                _pod(topology, _client_pod_name(node), nodeName=node.name), field_manager="bench"
-            )
-        for node in topology.masters:
-            api.wait(Pod, _client_pod_name(node), for_conditions=["Ready"], namespace=NAMESPACE)
+        for pod in pods:
+            _create_pod(api, pod)
+        for _ in poll(_SETUP_SECONDS, every=0.5):
+            if all(workloads.is_ready(api.get(pod_path(pod))) for pod in pods):
+                return
+    sys.exit(f"the pods in namespace {NAMESPACE} are not Ready")
 
 
 class NewPod(threading.Thread):
@@ -181,15 +186,13 @@ class NewPod(threading.Thread):
         manifest = _pod(self._topology, self._name, affinity=affinity)
         while not self._stopping.wait(0.1):
             with (
-                suppress(ApiError, httpx2.HTTPError),
-                api_client.client(self._topology, _RETRY_SECONDS) as api,
+                suppress(RequestError),
+                json_client.connect(self._topology, _RETRY_SECONDS, retry=True) as api,
             ):
                 if not created:
-                    api.apply(manifest, field_manager="bench")
+                    _create_pod(api, manifest)
                     created = True
-                pod = api.get(Pod, self._name, namespace=NAMESPACE)
-                conditions = (pod.status.conditions or []) if pod.status else []
-                if any(c.type == "Ready" and c.status == "True" for c in conditions):
+                if workloads.is_ready(api.get(pod_path(manifest))):
                     self.seconds = time.monotonic() - start
                     return
 

@@ -14,11 +14,10 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import httpx2
 import pytest
-from lightkube.resources.core_v1 import Node
 
 from labtool import tls
 from labtool.clients.etcd.credentials import ClientTLS
-from labtool.clients.kube import api_client
+from labtool.clients.kube import api_client, json_client
 from labtool.model.state import api_servers, lab
 from labtool.node_scripts import port_probe
 from labtool.provision.artifacts.releases import http_client
@@ -124,10 +123,9 @@ def test_failed_tls_write_does_not_break_an_asyncio_connection(server):
     asyncio.run(asyncio.wait_for(send_two_requests(), 30))
 
 
-@pytest.mark.parametrize("retry_seconds", [0, 1])
-def test_kubernetes_client_trusts_a_hand_made_ca(topology, retry_seconds):
-    with closing(api_client.client(topology, retry_seconds=retry_seconds)) as client:
-        assert client.get(Node, "m1").kind == "Node"
+def test_kubernetes_client_trusts_a_hand_made_ca(topology):
+    with json_client.connect(topology) as api:
+        assert api.get("/version") == {}
 
 
 def test_api_server_with_a_hand_made_ca_is_ready(server):

@@ -5,13 +5,13 @@ from __future__ import annotations
 import json
 import urllib.parse
 
+from labtool.clients.kube.workloads import is_ready
 from labtool.diagnosis.facts.model import Kind, Part
 from labtool.model import Json
 from labtool.model.spec.networks import in_url
 from labtool.verify.check_registry import check
 from labtool.verify.cluster.api import CheckApi
 from labtool.verify.cluster.fixtures import Cluster
-from labtool.verify.cluster.pod_state import is_ready
 from labtool.verify.model import etcd_members, expect, masters
 from labtool.verify.node.node_view import NodeView
 from labtool.verify.resources.objects import pod_on

@@ -7,7 +7,7 @@ relay.py              reads the API of a user's own cluster through a node
 node_kubectl.py       runs kubectl on a control-plane node
 readiness.py          checks and waits until a cluster is ready
 stale_state.py        detects status that predates a restart of nodes
-workloads.py          selects the pods to wait for, and measures rollouts
+workloads.py          reads the state of pods, selects those to wait for, and measures rollouts
 restart_workloads.py  restarts system workloads, and propagates a new CA
 drain.py              drains a node
 blank.py              connects to a cluster that kubeadm built

@@ -13,16 +13,13 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Callable
 from dataclasses import dataclass
+from http import HTTPStatus
 
-import httpx2
-from lightkube import Client
-from lightkube.core.exceptions import ApiError
-from lightkube.models.meta_v1 import ObjectMeta
-from lightkube.resources.core_v1 import Namespace, Pod
-from lightkube.resources.core_v1 import Node as KubeNode
-
-from labtool.clients.kube import api_client, workloads
+from labtool.clients.kube import json_client, pages, workloads
+from labtool.clients.kube.json_client import Api, RejectedError, node_path, pod_path, resource_path
+from labtool.clients.kube.retries import RequestError
 from labtool.errors import UsageError, WaitTimeoutError
+from labtool.model import Json
 from labtool.model.plan.topology import Topology
 from labtool.wait import poll
 
@@ -66,8 +63,8 @@ def drain(
         UsageError: a pod has no controller, and `force` is not set.
         WaitTimeoutError: pods remain. The error names them and the budgets that block them.
     """
-    with api_client.client(topology) as api:
-        node = _find_node(api, name)
+    with json_client.connect(topology, retry=True) as api:
+        node = api.find(node_path(name))
         if node is None:
             return []
         if not options.force and (unmanaged := _unmanaged_pods(api, name)):
@@ -75,70 +72,64 @@ def drain(
                 f"{name} has pods with no controller: {', '.join(unmanaged)}",
                 next_step=f"delete them, or: {options.command} --force",
             )
-        was_schedulable = not (node.spec and node.spec.unschedulable)
+        was_schedulable = not node["spec"].get("unschedulable")
         _cordon(api, name, on=True)
         try:
             return _evict_all(api, name, options, on_progress)
         except BaseException:
             if was_schedulable:
-                with contextlib.suppress(ApiError, httpx2.HTTPError):
+                with contextlib.suppress(RequestError):
                     _cordon(api, name, on=False)
             raise
 
 
 def uncordon(topology: Topology, name: str) -> None:
     """Make a node schedulable again."""
-    with api_client.client(topology) as api:
+    with json_client.connect(topology, retry=True) as api:
         _cordon(api, name, on=False)
 
 
-def evictable_pods(api: Client, name: str) -> list[Pod]:
+def evictable_pods(api: Api, name: str) -> list[Json]:
     """Return the pods on a node that a drain evicts."""
-    pods = api.list(Pod, namespace="*", fields={"spec.nodeName": name})
+    pods = api.stream("v1", "pods", fieldSelector=f"spec.nodeName={name}")
     return [pod for pod in pods if not _is_bound_to_node(pod)]
 
 
-def _is_bound_to_node(pod: Pod) -> bool:
-    if _MIRROR in (_metadata(pod).annotations or {}):
-        return True
-    return any(o.controller and o.kind == "DaemonSet" for o in _metadata(pod).ownerReferences or [])
+def _is_bound_to_node(pod: Json) -> bool:
+    is_static = _MIRROR in pod["metadata"].get("annotations", {})
+    return is_static or workloads.controller_of(pod).get("kind") == "DaemonSet"
 
 
-def _unmanaged_pods(api: Client, name: str) -> list[str]:
+def _unmanaged_pods(api: Api, name: str) -> list[str]:
     """Return the pods on a node that have no controller to recreate them."""
     running = filter(workloads.should_run, evictable_pods(api, name))
-    pods = [pod for pod in running if not _has_controller(pod)]
+    pods = [pod for pod in running if not workloads.controller_of(pod)]
     # Pods in a terminating namespace, such as that of `labtool verify`, are going away anyway.
-    return [_name(pod) for pod in pods if not _is_terminating(api, str(_metadata(pod).namespace))]
+    return [_name(pod) for pod in pods if not _is_terminating(api, pod["metadata"]["namespace"])]
 
 
-def _has_controller(pod: Pod) -> bool:
-    return any(owner.controller for owner in _metadata(pod).ownerReferences or [])
-
-
-def _is_terminating(api: Client, namespace: str) -> bool:
-    with api_client.ignore_not_found():
-        return bool(_metadata(api.get(Namespace, namespace)).deletionTimestamp)
-    return True
+def _is_terminating(api: Api, name: str) -> bool:
+    namespace = api.find(resource_path("v1", "namespaces", name=name))
+    return namespace is None or workloads.is_terminating(namespace)
 
 
 def _evict_all(
-    api: Client, name: str, options: DrainOptions, on_progress: Callable[[str], None]
+    api: Api, name: str, options: DrainOptions, on_progress: Callable[[str], None]
 ) -> list[str]:
     """Request evictions repeatedly until the pods are gone, and return their names."""
     evicted: dict[str, None] = {}  # an ordered set
     blocked: dict[str, str] = {}  # why each pod remains; "" if it is terminating
     # Evict only the original pods. Later ones tolerate the cordon and would return forever.
-    original_uids: set[str | None] | None = None
+    original_uids: set[str] | None = None
     for _ in poll(options.seconds, every=_POLL_SECONDS):
         try:
             pods = evictable_pods(api, name)
-        except (ApiError, httpx2.HTTPError) as error:  # retry until the deadline
-            blocked = {"the API": str(error)}
+        except RequestError as error:  # retry until the deadline
+            blocked = {"the API": pages.describe_failure(error)}
         else:
             if original_uids is None:
-                original_uids = {_metadata(pod).uid for pod in pods}
-            remaining = [pod for pod in pods if _metadata(pod).uid in original_uids]
+                original_uids = {pod["metadata"]["uid"] for pod in pods}
+            remaining = [pod for pod in pods if pod["metadata"]["uid"] in original_uids]
             rejections = {_name(pod): _evict(api, pod) for pod in remaining}
             evicted |= dict.fromkeys(rejections)
             # A completed pod is evicted too, but does not block the drain if that fails.
@@ -159,45 +150,33 @@ def _evict_all(
     )
 
 
-def _evict(api: Client, pod: Pod) -> str:
+def _evict(api: Api, pod: Json) -> str:
     """Request a pod's eviction. Return why it was rejected, or an empty string."""
-    metadata = _metadata(pod)
-    if metadata.deletionTimestamp:
+    if workloads.is_terminating(pod):
         return ""
-    name, namespace = str(metadata.name), str(metadata.namespace)
+    metadata = {key: pod["metadata"][key] for key in ("name", "namespace")}
+    eviction = {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": metadata}
     try:
-        eviction = Pod.Eviction(metadata=ObjectMeta(name=name, namespace=namespace))
-        with api_client.ignore_not_found():
-            api.create(eviction, name, namespace=namespace)
-    except ApiError as error:
-        return rejection_reason(error)
-    except httpx2.HTTPError as error:
-        return str(error)
+        api.request("POST", f"{pod_path(pod)}/eviction", {HTTPStatus.NOT_FOUND}, json=eviction)
+    except RejectedError as error:
+        return _rejection_reason(error)
+    except RequestError as error:
+        return pages.describe_failure(error)
     return ""
 
 
-def rejection_reason(error: ApiError) -> str:
+def _rejection_reason(error: RejectedError) -> str:
     """Return why an eviction was rejected, preferring the PodDisruptionBudget's message."""
-    details = error.status.details
-    causes = details.causes if details else None
-    messages = [cause.message for cause in causes or [] if cause.message]
-    return "; ".join(messages) or str(error.status.message)
+    with contextlib.suppress(ValueError, KeyError):
+        causes = error.response.json()["details"]["causes"]
+        return "; ".join(cause["message"] for cause in causes) or error.cause
+    return error.cause
 
 
-def _find_node(api: Client, name: str) -> KubeNode | None:
-    with api_client.ignore_not_found():
-        return api.get(KubeNode, name)
-    return None
-
-
-def _cordon(api: Client, name: str, *, on: bool) -> None:
+def _cordon(api: Api, name: str, *, on: bool) -> None:
     # Like kubectl, uncordon by removing the field.
-    api.patch(KubeNode, name, {"spec": {"unschedulable": True if on else None}})
+    api.patch(node_path(name), {"spec": {"unschedulable": True if on else None}})
 
 
-def _metadata(resource: Pod | Namespace) -> ObjectMeta:
-    return resource.metadata or ObjectMeta()
-
-
-def _name(pod: Pod) -> str:
-    return f"{_metadata(pod).namespace}/{_metadata(pod).name}"
+def _name(pod: Json) -> str:
+    return f"{pod['metadata']['namespace']}/{pod['metadata']['name']}"

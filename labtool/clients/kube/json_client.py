@@ -14,14 +14,13 @@ from datetime import UTC, datetime
 from email.utils import parsedate_to_datetime
 from functools import partial
 from http import HTTPStatus
-from typing import Any, cast
+from typing import Any, Self, cast
 from urllib.parse import parse_qsl, quote
 
 import httpx2
 
-from labtool.clients.kube import api_client, pages
-from labtool.clients.kube.retries import NoResponseError
-from labtool.errors import LabtoolError
+from labtool.clients.kube import api_client, pages, retries
+from labtool.clients.kube.retries import NoResponseError, RequestError
 from labtool.model import Json
 from labtool.model.plan.topology import Topology
 from labtool.model.state import lab
@@ -49,6 +48,14 @@ def message_of(response: httpx2.Response, default: str | None = None) -> str:
     return f"{response.status_code} {response.reason_phrase}" if default is None else default
 
 
+class RejectedError(RequestError):
+    """The API server responded with an error status."""
+
+    def __init__(self, method: str, path: str, response: httpx2.Response) -> None:
+        super().__init__(f"failed to {method.lower()} {path}", cause=message_of(response))
+        self.response = response
+
+
 class Api:
     """Sends requests to an API server. Every method but `send` raises an error for an error status.
 
@@ -69,6 +76,12 @@ class Api:
         self._date = ""
         self.server = str(http.base_url).rstrip("/")
         self.continued_at = 0.0
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
 
     def close(self) -> None:
         """Close the connections."""
@@ -119,7 +132,7 @@ class Api:
 
     def _rejected(self, method: str, path: str, response: httpx2.Response) -> Exception:
         """Return the exception for an error status."""
-        return LabtoolError(f"failed to {method.lower()} {path}", cause=message_of(response))
+        return RejectedError(method, path, response)
 
     def age(self, timestamp: str) -> float:
         """Return the seconds from a timestamp to the latest response, by the server's clock."""
@@ -146,9 +159,9 @@ class Api:
         headers = {"Content-Type": "application/merge-patch+json"}
         return self.call("PATCH", path, body, headers=headers)
 
-    def delete(self, path: str) -> None:
+    def delete(self, path: str, **options: Any) -> None:
         """Delete an object if it exists."""
-        self.request("DELETE", path, {HTTPStatus.NOT_FOUND, HTTPStatus.CONFLICT})
+        self.request("DELETE", path, {HTTPStatus.NOT_FOUND, HTTPStatus.CONFLICT}, **options)
 
     # --- collections ----------------------------------------------------------
 
@@ -185,15 +198,41 @@ class Api:
         return {kind["name"] for kind in self.get(resource_path(api_version))["resources"]}
 
 
-def connect(topology: Topology, timeout: float = 10, nodes: object = None) -> Api:
-    """Return a client that retries no request. Its timeout is scaled by the lab's patience.
+def connect(
+    topology: Topology, timeout: float = 10, nodes: object = None, *, retry: bool = False
+) -> Api:
+    """Return a client for a cluster's API. Its timeouts are scaled by the lab's patience.
+
+    Args:
+        topology: the cluster.
+        timeout: the seconds that each request may take.
+        nodes: see `api_client.raw`.
+        retry: whether to retry temporary failures. A caller that polls, or that needs the state at
+            this moment, does not want that.
 
     Raises:
         LabtoolError: the lab's keys or kubeconfig are missing.
     """
     if topology.is_lab:
         lab.require_keys(topology)
-    return Api(api_client.raw(topology, seconds=timeout * topology.patience, nodes=nodes), topology)
+    http = api_client.raw(
+        topology,
+        retries.SECONDS if retry else 0,
+        retry_statuses=retry,
+        seconds=timeout * topology.patience,
+        nodes=nodes,
+    )
+    return Api(http, topology)
+
+
+def node_path(name: str) -> str:
+    """Return the URL path of a Node."""
+    return resource_path("v1", "nodes", name=name)
+
+
+def pod_path(pod: Json) -> str:
+    """Return the URL path of a pod."""
+    return resource_path("v1", "pods", pod["metadata"]["namespace"], pod["metadata"]["name"])
 
 
 def runtime_uid(pod: Json) -> str:

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator
 
 import httpx2
 
-from labtool.clients.kube.retries import NoResponseError
+from labtool.clients.kube.retries import NoResponseError, RequestError
 from labtool.console import counted
 from labtool.errors import LabtoolError
 from labtool.model import Json
@@ -15,7 +15,7 @@ from labtool.model import Json
 PAGE_SIZE = 200
 
 
-class IncompleteListError(LabtoolError):
+class IncompleteListError(RequestError):
     """A page after the first could not be read. That is no evidence that the API is down."""
 
 

@@ -12,13 +12,12 @@ import time
 from collections.abc import Callable, Iterator
 
 import httpx2
-from lightkube import Client
-from lightkube.core.exceptions import ApiError
-from lightkube.resources.core_v1 import Node as KubeNode
 
 from labtool.clients.etcd import alarms
 from labtool.clients.etcd.credentials import ClientTLS
-from labtool.clients.kube import api_client, stale_state, workloads
+from labtool.clients.kube import api_client, json_client, pages, stale_state, workloads
+from labtool.clients.kube.json_client import Api
+from labtool.clients.kube.retries import RequestError
 from labtool.errors import LabtoolError, WaitTimeoutError
 from labtool.model.plan import api_urls
 from labtool.model.plan.components import ETCD_READY
@@ -54,10 +53,7 @@ def wait_ready(
         timeout_seconds += IMAGE_PULL_SECONDS
     has_alarms = _AlarmCheck(topology, _ALARM_CHECK_SECONDS)
     # Reuse the connections, because a TLS handshake per poll is costly on a small host.
-    with (
-        api_client.client(topology, retry_seconds=0) as api,
-        _direct_client(topology) as direct,
-    ):
+    with json_client.connect(topology) as api, _direct_client(topology) as direct:
         for _ in poll(timeout_seconds, every=_POLL_SECONDS * topology.patience):
             missing = _missing(topology, direct, api, restarted or Restarted(), has_alarms)
             if not missing:
@@ -72,10 +68,7 @@ def wait_ready(
 
 def pending(topology: Topology) -> list[str]:
     """Return what is not ready at this moment, or an empty list if the lab is ready."""
-    with (
-        api_client.client(topology, retry_seconds=0) as api,
-        _direct_client(topology) as direct,
-    ):
+    with json_client.connect(topology) as api, _direct_client(topology) as direct:
         return _missing(topology, direct, api, Restarted(), _AlarmCheck(topology))
 
 
@@ -156,7 +149,7 @@ class _AlarmCheck:
 def _missing(
     topology: Topology,
     direct: httpx2.Client,
-    api: Client,
+    api: Api,
     restarted: Restarted,
     has_alarms: Callable[[], bool],
 ) -> list[str]:
@@ -173,8 +166,8 @@ def _missing(
         if missing and has_alarms():
             missing = []
         return missing or _missing_members(topology)
-    except (ApiError, httpx2.HTTPError) as error:
-        return [f"the API at {api_urls.api_server(topology)}: {error}"]
+    except RequestError as error:
+        return [f"the API at {api_urls.api_server(topology)}: {pages.describe_failure(error)}"]
 
 
 def _api_server_url(topology: Topology, master: Node) -> str:
@@ -202,8 +195,8 @@ def _responds_ok(server: httpx2.Client, url: str) -> bool:
         return False
 
 
-def _missing_objects(topology: Topology, api: Client) -> list[str]:
-    nodes = {n.metadata.name: n.status for n in api.list(KubeNode) if n.metadata}
+def _missing_objects(topology: Topology, api: Api) -> list[str]:
+    nodes = {node["metadata"]["name"]: node for node in api.stream("v1", "nodes")}
     wanted = [n.name for n in topology.cluster_nodes]
     if not topology.pod_network:
         # Without a CNI plugin, nodes register but never become Ready.

@@ -8,17 +8,13 @@ from __future__ import annotations
 import datetime as dt
 from collections.abc import Callable, Collection
 
-import httpx2
-from lightkube import Client
-from lightkube.core.exceptions import ApiError
-from lightkube.models.meta_v1 import ObjectMeta
-from lightkube.resources.apps_v1 import DaemonSet, Deployment
-from lightkube.resources.core_v1 import ConfigMap, Namespace, Pod
-
-from labtool.clients.kube import api_client, stale_state, workloads
+from labtool.clients.kube import json_client, pages, stale_state, workloads
+from labtool.clients.kube.json_client import Api, resource_path
+from labtool.clients.kube.retries import RequestError
 from labtool.errors import WaitTimeoutError
+from labtool.model import Json
 from labtool.model.pki import Store
-from labtool.model.plan.components import COMPONENTS, RunsAs
+from labtool.model.plan.components import COMPONENTS
 from labtool.model.plan.topology import Topology
 from labtool.wait import poll
 
@@ -32,10 +28,9 @@ ROOT_CA = "kube-root-ca.crt"
 EXTENSIONS = "extension-apiserver-authentication"
 _EXTENSION_KEYS = {"client-ca-file": "ca", "requestheader-client-ca-file": "front-proxy-ca"}
 _POLL_SECONDS = 0.5
-_IN_PODS = (RunsAs.DAEMON_SET, RunsAs.DEPLOYMENT)
 # The namespaces of the lab's own workloads. `where` is `namespace/kind/name`.
 _SYSTEM_NAMESPACES = tuple(
-    dict.fromkeys(c.where.split("/")[0] for c in COMPONENTS if c.runs_as in _IN_PODS)
+    dict.fromkeys(c.where.split("/")[0] for c in COMPONENTS if c.runs_as in workloads.PLURALS)
 )
 _RESTARTED_AT = "kubectl.kubernetes.io/restartedAt"
 
@@ -49,19 +44,20 @@ def wait_for_root_ca(topology: Topology, store: Store, on_progress: Callable[[st
     trusted = store.authority("ca").certificate.decode().strip()
     on_progress(f"{ROOT_CA} in each namespace")
 
-    def pending(api: Client) -> list[str]:
+    def pending(api: Api) -> list[str]:
         # A terminating namespace is no longer updated.
         namespaces = {
-            n.metadata.name
-            for n in api.list(Namespace)
-            if n.metadata and not n.metadata.deletionTimestamp
+            namespace["metadata"]["name"]
+            for namespace in api.stream("v1", "namespaces")
+            if not workloads.is_terminating(namespace)
         }
+        config_maps = api.stream("v1", "configmaps", fieldSelector=f"metadata.name={ROOT_CA}")
         updated = {
-            m.metadata.namespace
-            for m in api.list(ConfigMap, namespace="*", fields={"metadata.name": ROOT_CA})
-            if m.metadata and (m.data or {}).get("ca.crt", "").strip() == trusted
+            config_map["metadata"]["namespace"]
+            for config_map in config_maps
+            if config_map.get("data", {}).get("ca.crt", "").strip() == trusted
         }
-        return sorted(str(n) for n in namespaces - updated)
+        return sorted(namespaces - updated)
 
     _wait(topology, pending, PUBLISH_SECONDS * topology.patience, f"{ROOT_CA} in namespaces")
 
@@ -71,8 +67,8 @@ def remove_old_cas(topology: Topology, store: Store) -> None:
     wanted = {
         key: store.authority(name).certificate.decode() for key, name in _EXTENSION_KEYS.items()
     }
-    with api_client.client(topology) as api:
-        api.patch(ConfigMap, EXTENSIONS, {"data": wanted}, namespace="kube-system")
+    with json_client.connect(topology, retry=True) as api:
+        api.patch(resource_path("v1", "configmaps", "kube-system", EXTENSIONS), {"data": wanted})
 
 
 def restart(
@@ -93,58 +89,58 @@ def restart(
     """
     now = dt.datetime.now(dt.UTC).isoformat(timespec="seconds")
     patch = {"spec": {"template": {"metadata": {"annotations": {_RESTARTED_AT: now}}}}}
-    with api_client.client(topology) as api:
-        for workload in _system_workloads(api):
-            metadata = workload.metadata or ObjectMeta()
-            if only and metadata.name not in only:
-                continue
-            api.patch(type(workload), str(metadata.name), patch, namespace=str(metadata.namespace))
+    with json_client.connect(topology, retry=True) as api:
+        for path in _system_workloads(api, only):
+            api.patch(path, patch)
     on_progress("restarting pods")
 
-    def pending(api: Client) -> list[str]:
+    def pending(api: Api) -> list[str]:
         names = workloads.unfinished(topology, api)
         return names or (["the CoreDNS Service"] if stale_state.dns_endpoints_stale(api) else [])
 
     _wait(topology, pending, ROLLOUT_SECONDS * topology.patience, "pods of")
 
 
-def _system_workloads(api: Client) -> list[DaemonSet | Deployment]:
-    kinds: tuple[type[DaemonSet | Deployment], ...] = (DaemonSet, Deployment)
+def _system_workloads(api: Api, only: Collection[str]) -> list[str]:
+    """Return the paths of the workloads with these names in the system namespaces, or of all."""
     return [
-        w for name in _SYSTEM_NAMESPACES for kind in kinds for w in api.list(kind, namespace=name)
+        resource_path("apps/v1", plural, namespace, name)
+        for namespace in _SYSTEM_NAMESPACES
+        for plural in workloads.PLURALS.values()
+        for name in api.names("apps/v1", plural, namespace)
+        if not only or name in only
     ]
 
 
 def started_before(topology: Topology, moment: dt.datetime) -> list[str]:
     """Return user pods that loaded the CA before `moment`, as `namespace/name`."""
     names = []
-    with api_client.client(topology) as api:
-        for pod in api.list(Pod, namespace="*"):
-            if not pod.metadata or pod.metadata.namespace in _SYSTEM_NAMESPACES:
+    with json_client.connect(topology, retry=True) as api:
+        for pod in api.stream("v1", "pods"):
+            namespace, name = pod["metadata"]["namespace"], pod["metadata"]["name"]
+            if namespace in _SYSTEM_NAMESPACES:
                 continue
             start_times = filter(None, workloads.start_times(pod))
             if _has_token(pod) and any(started < moment for started in start_times):
-                names.append(f"{pod.metadata.namespace}/{pod.metadata.name}")
+                names.append(f"{namespace}/{name}")
     return sorted(names)
 
 
-def _has_token(pod: Pod) -> bool:
-    if not pod.spec or not pod.spec.volumes:
-        return False
-    projections = [volume.projected for volume in pod.spec.volumes if volume.projected]
-    sources = [source for projection in projections for source in projection.sources or []]
-    return any(source.serviceAccountToken for source in sources)
+def _has_token(pod: Json) -> bool:
+    projections = [volume.get("projected", {}) for volume in pod["spec"].get("volumes", ())]
+    sources = [source for projection in projections for source in projection.get("sources") or ()]
+    return any("serviceAccountToken" in source for source in sources)
 
 
 def _wait(
-    topology: Topology, pending: Callable[[Client], list[str]], seconds: float, description: str
+    topology: Topology, pending: Callable[[Api], list[str]], seconds: float, description: str
 ) -> None:
-    with api_client.client(topology, retry_seconds=0) as api:
+    with json_client.connect(topology) as api:
         for _ in poll(seconds, every=_POLL_SECONDS):
             try:
                 missing = pending(api)
-            except (ApiError, httpx2.HTTPError) as error:
-                missing = [str(error)]
+            except RequestError as error:
+                missing = [pages.describe_failure(error)]
             if not missing:
                 return
     raise WaitTimeoutError(

@@ -23,7 +23,11 @@ ONCE = "labtool_once"
 _FIRST_PAUSE, _LONGEST_PAUSE = 0.2, 3.0
 
 
-class NoResponseError(LabtoolError):
+class RequestError(LabtoolError):
+    """A request to the Kubernetes API failed. Callers that poll catch this."""
+
+
+class NoResponseError(RequestError):
     """A request got no response, and is not retried any more. `cause` says why."""
 
     @property

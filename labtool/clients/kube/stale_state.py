@@ -11,28 +11,25 @@ import contextlib
 import datetime as dt
 from collections.abc import Iterable
 
-import httpx2
-from lightkube import Client
-from lightkube.core.exceptions import ApiError
-from lightkube.resources.coordination_v1 import Lease
-from lightkube.resources.core_v1 import Pod
-from lightkube.resources.discovery_v1 import EndpointSlice
-
 from labtool.clients.kube import workloads
+from labtool.clients.kube.json_client import Api, resource_path
+from labtool.clients.kube.retries import RequestError
 from labtool.console import counted
+from labtool.model import Json
 from labtool.model.plan.components import ELECTED
 from labtool.model.plan.restarted import Restarted
 from labtool.model.plan.topology import Topology
 
+_LEASE_API = "coordination.k8s.io/v1"
 
-def stale(topology: Topology, api: Client, restarted: Restarted) -> list[str]:
+
+def stale(topology: Topology, api: Api, restarted: Restarted) -> list[str]:
     """Return the first thing, in boot order, that has not been updated since the restart."""
     if not restarted.nodes:
         return []
     leases = {
-        (lease.metadata.namespace, lease.metadata.name): lease
-        for lease in api.list(Lease, namespace="*")
-        if lease.metadata
+        (lease["metadata"]["namespace"], lease["metadata"]["name"]): lease
+        for lease in api.stream(_LEASE_API, "leases")
     }
     heartbeats = {n: leases.get(("kube-node-lease", n)) for n in sorted(restarted.nodes)}
     silent = [name for name, lease in heartbeats.items() if not _renewed(lease, restarted.since)]
@@ -48,14 +45,14 @@ def stale(topology: Topology, api: Client, restarted: Restarted) -> list[str]:
     return _stale_pods(topology, api, restarted)
 
 
-def _stale_pods(topology: Topology, api: Client, restarted: Restarted) -> list[str]:
+def _stale_pods(topology: Topology, api: Api, restarted: Restarted) -> list[str]:
     """Describe the pods that have not restarted, or else the DNS endpoints that they outdated."""
     pods = workloads.own_pods(topology, api)
     on_restarted_nodes = [pod for pod in pods if _node_name(pod) in restarted.nodes]
     stale_pods = {
-        pod.metadata.name or "": pod
+        pod["metadata"]["name"]: pod
         for pod in on_restarted_nodes
-        if pod.metadata and not _is_ready_since(pod, restarted.since)
+        if not _is_ready_since(pod, restarted.since)
     }
     if stale_pods:
         _skip_backoff(stale_pods.values(), restarted)
@@ -63,29 +60,31 @@ def _stale_pods(topology: Topology, api: Client, restarted: Restarted) -> list[s
     return [] if _dns_addresses(api) >= _pod_addresses(pods) else ["the CoreDNS Service"]
 
 
-def _renewed(lease: Lease | None, since: dt.datetime) -> bool:
+def _renewed(lease: Json | None, since: dt.datetime) -> bool:
     """Return whether a lease exists and was renewed at or after `since`."""
-    return bool(lease and lease.spec and not _before(lease.spec.renewTime, since))
+    if lease is None:
+        return False
+    return not _before(workloads.parse_time(lease["spec"].get("renewTime")), since)
 
 
-def release_leases(api: Client, restarted: Restarted) -> None:
+def release_leases(api: Api, restarted: Restarted) -> None:
     """Release the leases of leaders that went down with their nodes.
 
     Otherwise, their successors would wait 15 s. A leader that shuts down gracefully clears the
     holder in the same way (client-go, leaderelection.go, ReleaseOnCancel).
     """
     # The lease may not exist yet, or the update may conflict with a concurrent renewal.
-    with contextlib.suppress(ApiError, httpx2.HTTPError):
+    with contextlib.suppress(RequestError):
         for name in ELECTED:
-            lease = api.get(Lease, name, namespace="kube-system")
-            holder = (lease.spec.holderIdentity if lease.spec else None) or ""
-            holder_restarted = holder.rpartition("_")[0] in restarted.nodes
-            if lease.spec and holder_restarted and not _renewed(lease, restarted.since):
-                lease.spec.holderIdentity = ""
-                api.replace(lease)
+            path = resource_path(_LEASE_API, "leases", "kube-system", name)
+            lease = api.get(path)
+            holder_node = lease["spec"].get("holderIdentity", "").rpartition("_")[0]
+            if holder_node in restarted.nodes and not _renewed(lease, restarted.since):
+                lease["spec"]["holderIdentity"] = ""
+                api.call("PUT", path, lease)
 
 
-def _skip_backoff(pods: Iterable[Pod], restarted: Restarted) -> None:
+def _skip_backoff(pods: Iterable[Json], restarted: Restarted) -> None:
     """Restart kubelets to skip the 10 s crash back-off of their system pods.
 
     A system pod exits if it starts before the API server has loaded its authorization rules, and
@@ -94,63 +93,59 @@ def _skip_backoff(pods: Iterable[Pod], restarted: Restarted) -> None:
     """
     if not restarted.wake:
         return
-    nodes = {_node_name(pod) for pod in pods if pod.spec and _is_backing_off(pod)}
+    nodes = {_node_name(pod) for pod in pods if _is_backing_off(pod)}
     # `wake` restarts a node's kubelet, at most once per node.
     for name in sorted(nodes):
         restarted.wake(name)
 
 
-def _is_backing_off(pod: Pod) -> bool:
-    for container in workloads.container_statuses(pod):
-        waiting = container.state.waiting if container.state else None
-        if waiting and waiting.reason == "CrashLoopBackOff":
-            return True
-    return False
+def _is_backing_off(pod: Json) -> bool:
+    states = workloads.container_states(pod)
+    return any(state.get("waiting", {}).get("reason") == "CrashLoopBackOff" for state in states)
 
 
-def _node_name(pod: Pod) -> str:
+def _node_name(pod: Json) -> str:
     """Return the name of a pod's node, or an empty string if it is not scheduled."""
-    if not pod.spec:
-        return ""
-    return pod.spec.nodeName or ""
+    return str(pod["spec"].get("nodeName", ""))
 
 
-def _is_ready_since(pod: Pod, since: dt.datetime) -> bool:
+def _is_ready_since(pod: Json, since: dt.datetime) -> bool:
     """Return whether a pod is Ready and all of its containers started after `since`."""
     is_stale = any(_before(started, since) for started in workloads.start_times(pod))
-    return workloads.is_ready(pod.status) and not is_stale
+    return workloads.is_ready(pod) and not is_stale
 
 
-def dns_endpoints_stale(api: Client) -> bool:
+def dns_endpoints_stale(api: Api) -> bool:
     """Return whether the CoreDNS Service has outdated endpoints, or none although pods exist."""
-    pods = _pod_addresses(api.list(Pod, namespace="kube-system", labels={"k8s-app": "kube-dns"}))
+    pods = _pod_addresses(api.stream("v1", "pods", "kube-system", labelSelector="k8s-app=kube-dns"))
     endpoints = _dns_addresses(api)
     return bool(pods and not endpoints) or not endpoints <= pods
 
 
-def _pod_addresses(pods: Iterable[Pod]) -> set[str]:
+def _pod_addresses(pods: Iterable[Json]) -> set[str]:
     """Return the IPs of scheduled CoreDNS pods that are neither terminating nor completed."""
-    addresses = set()
-    for pod in pods:
-        if not pod.metadata or not pod.status or not _node_name(pod):
-            continue
-        labels = pod.metadata.labels or {}
-        if labels.get("k8s-app") == "kube-dns" and workloads.should_run(pod):
-            addresses.add(pod.status.podIP or "")
-    return addresses
+    return {
+        pod["status"].get("podIP", "")
+        for pod in pods
+        if pod["metadata"].get("labels", {}).get("k8s-app") == "kube-dns"
+        and _node_name(pod)
+        and workloads.should_run(pod)
+    }
 
 
-def _dns_addresses(api: Client) -> set[str]:
+def _dns_addresses(api: Api) -> set[str]:
     """Return the ready endpoint addresses of the CoreDNS Service."""
-    slices = api.list(
-        EndpointSlice, namespace="kube-system", labels={"kubernetes.io/service-name": "kube-dns"}
+    selector = "kubernetes.io/service-name=kube-dns"
+    slices = api.stream(
+        "discovery.k8s.io/v1", "endpointslices", "kube-system", labelSelector=selector
     )
     addresses = set()
     for endpoint_slice in slices:
-        for endpoint in endpoint_slice.endpoints or []:
+        # An empty slice has `endpoints: null`.
+        for endpoint in endpoint_slice.get("endpoints") or ():
             # An endpoint without a ready condition counts as ready (EndpointConditions).
-            if not endpoint.conditions or endpoint.conditions.ready is not False:
-                addresses.update(endpoint.addresses)
+            if endpoint.get("conditions", {}).get("ready") is not False:
+                addresses.update(endpoint["addresses"])
     return addresses
 
 

@@ -9,10 +9,8 @@ from __future__ import annotations
 import json
 from dataclasses import asdict
 from functools import partial
-from typing import Any
 
-from lightkube.resources.core_v1 import Node as KubeNode
-
+from labtool.model import Json
 from labtool.model.plan.node import Node
 from labtool.model.plan.topology import Topology
 from labtool.model.spec import node_settings
@@ -20,7 +18,7 @@ from labtool.model.spec.node_settings import taint_object, taint_text
 from labtool.operations.nodes import node_objects
 
 ANNOTATION = "labtool/configured"
-_NOTHING: dict[str, Any] = {"labels": {}, "taints": None}
+_NOTHING: Json = {"labels": {}, "taints": None}
 
 
 def apply(topology: Topology) -> int:
@@ -29,7 +27,7 @@ def apply(topology: Topology) -> int:
     for name in nodes.keys() & topology.spec.nodes.keys():
         node_objects.wait_registered(topology, name)
     with node_objects.connect(topology) as api:
-        listed = {str(n.metadata.name): n for n in api.list(KubeNode) if n.metadata}
+        listed = {item["metadata"]["name"]: item for item in api.stream("v1", "nodes")}
         return sum(
             node_objects.patch_node(api, name, partial(patch, topology, node))
             for name, node in nodes.items()
@@ -37,7 +35,7 @@ def apply(topology: Topology) -> int:
         )
 
 
-def patch(topology: Topology, node: Node, current: KubeNode) -> dict[str, Any] | None:
+def patch(topology: Topology, node: Node, current: Json) -> Json | None:
     """Return the merge patch for a Node, or None if its settings were already applied.
 
     Only the difference between the previously applied settings and the new ones is patched, so
@@ -61,13 +59,13 @@ def patch(topology: Topology, node: Node, current: KubeNode) -> dict[str, Any] |
     }
 
 
-def _taints(topology: Topology, node: Node, settings: dict[str, Any]) -> list[str]:
+def _taints(topology: Topology, node: Node, settings: Json) -> list[str]:
     if settings["taints"] is None:
         return list(topology.default_taints(node))
     return list(settings["taints"])
 
 
-def _changed_taints(current: KubeNode, before: list[str], after: list[str]) -> list[dict[str, Any]]:
+def _changed_taints(current: Json, before: list[str], after: list[str]) -> list[Json]:
     """Return a Node's taints with the difference between `before` and `after` applied."""
     added = [taint_object(taint) for taint in after if taint not in before]
     replaced = {(taint["key"], taint["effect"]) for taint in added}
@@ -80,9 +78,9 @@ def _changed_taints(current: KubeNode, before: list[str], after: list[str]) -> l
     return [*kept, *added]
 
 
-def _applied(current: KubeNode) -> dict[str, Any]:
+def _applied(current: Json) -> Json:
     """Return the settings that were last applied, which the Node's annotation records."""
-    annotations = (current.metadata and current.metadata.annotations) or {}
+    annotations = current["metadata"].get("annotations", {})
     try:
         settings = node_settings.NodeSettings.model_validate_json(annotations.get(ANNOTATION, "{}"))
     except ValueError:  # the annotation was edited

@@ -8,17 +8,13 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Callable, Iterable, Iterator, Mapping
+from http import HTTPStatus
 from typing import Any
 
-import httpx2
-from lightkube import Client
-from lightkube.core.exceptions import ApiError
-from lightkube.resources.core_v1 import Node as KubeNode
-from lightkube.resources.core_v1 import Pod
-from lightkube.types import PatchType
-
-from labtool.clients.kube import api_client, retries, workloads
+from labtool.clients.kube import json_client, pages, retries, workloads
+from labtool.clients.kube.json_client import Api, RejectedError, node_path, pod_path
 from labtool.errors import LabtoolError
+from labtool.model import Json
 from labtool.model.plan.cni import NETWORKS
 from labtool.model.plan.topology import Topology
 from labtool.model.spec import node_settings
@@ -43,32 +39,32 @@ def ready(topology: Topology) -> set[str]:
     Raises:
         LabtoolError: the API server is not responding, so nodes cannot be changed safely.
     """
-    return {name for name, node in _nodes(topology).items() if workloads.is_ready(node.status)}
+    return {name for name, node in _nodes(topology).items() if workloads.is_ready(node)}
 
 
 @contextlib.contextmanager
-def connect(topology: Topology) -> Iterator[Client]:
+def connect(topology: Topology) -> Iterator[Api]:
     """Yield an API client whose failures are reported as a failed node change.
 
     Raises:
         LabtoolError: a request failed or timed out, such as while API servers restart.
     """
     try:
-        with api_client.client(topology) as api:
+        with json_client.connect(topology, retry=True) as api:
             yield api
-    except (ApiError, httpx2.HTTPError, OSError) as error:
+    except (retries.RequestError, OSError) as error:
         name = topology.name
         raise LabtoolError(
             f"cannot change nodes: the API server of lab {name} is not responding",
-            cause=str(error),
+            cause=pages.describe_failure(error),
             next_step=f"retry; if it fails again: labtool start {name}   or   labtool verify "
             f"{name}",
         ) from error
 
 
-def _nodes(topology: Topology) -> dict[str, KubeNode]:
+def _nodes(topology: Topology) -> dict[str, Json]:
     with connect(topology) as api:
-        return {n.metadata.name: n for n in api.list(KubeNode) if n.metadata and n.metadata.name}
+        return {node["metadata"]["name"]: node for node in api.stream("v1", "nodes")}
 
 
 def wait_registered(topology: Topology, name: str) -> None:
@@ -79,7 +75,7 @@ def wait_registered(topology: Topology, name: str) -> None:
     """
     for _ in poll(REGISTERED_SECONDS * topology.patience, every=_POLL_SECONDS):
         node = _nodes(topology).get(name)
-        if node and node.status and node.status.allocatable:
+        if node and node.get("status", {}).get("allocatable"):
             return
 
 
@@ -94,7 +90,7 @@ def set_control_plane_taint(topology: Topology, names: Iterable[str], *, on: boo
     control_plane_taint = node_settings.taint_object(node_settings.CONTROL_PLANE_TAINT)
     names = [name for name in names if topology.spec.node(name).taints is None]
 
-    def build_patch(node: KubeNode) -> dict[str, Any] | None:
+    def build_patch(node: Json) -> Json | None:
         taints = taints_of(node)
         other_taints = [t for t in taints if t["key"] != node_settings.CONTROL_PLANE]
         has_taint = other_taints != taints
@@ -106,25 +102,23 @@ def set_control_plane_taint(topology: Topology, names: Iterable[str], *, on: boo
         return [name for name in names if patch_node(api, name, build_patch)]
 
 
-def patch_node(
-    api: Client, name: str, build_patch: Callable[[KubeNode], dict[str, Any] | None]
-) -> bool:
+def patch_node(api: Api, name: str, build_patch: Callable[[Json], Json | None]) -> bool:
     """Patch a node based on its current state, and return whether a patch was needed.
 
     A merge patch replaces the whole taint list, so resourceVersion guards against concurrent
     changes. A conflict is retried, as in client-go's RetryOnConflict.
     """
     for _ in poll(retries.SECONDS, every=0.2):
-        node = api.get(KubeNode, name)
+        node = api.get(node_path(name))
         patch = build_patch(node)
         if patch is None:
             return False
-        version = {"resourceVersion": node.metadata.resourceVersion if node.metadata else None}
+        version = {"resourceVersion": node["metadata"]["resourceVersion"]}
         patch["metadata"] = {**patch.get("metadata", {}), **version}
         try:
-            api.patch(KubeNode, name, patch, patch_type=PatchType.MERGE)
-        except ApiError as error:
-            if error.status.code != httpx2.codes.CONFLICT:
+            api.patch(node_path(name), patch)
+        except RejectedError as error:
+            if error.response.status_code != HTTPStatus.CONFLICT:
                 raise
             conflict = error
         else:
@@ -132,14 +126,12 @@ def patch_node(
     raise conflict
 
 
-def taints_of(node: KubeNode) -> list[dict[str, Any]]:
-    """Return a Node's taints as plain data."""
-    if not node.spec or not node.spec.taints:
-        return []
-    return [taint.to_dict() for taint in node.spec.taints]
+def taints_of(node: Json) -> list[Json]:
+    """Return a Node's taints."""
+    return list(node["spec"].get("taints", ()))
 
 
-def read_user_settings(topology: Topology, name: str) -> dict[str, Any]:
+def read_user_settings(topology: Topology, name: str) -> Json:
     """Return the user's settings on a node, to be restored on its replacement.
 
     These are its labels, taints, cordon state and annotations. Annotations set by Kubernetes or the
@@ -147,14 +139,14 @@ def read_user_settings(topology: Topology, name: str) -> dict[str, Any]:
     object does not exist.
     """
     node = _nodes(topology).get(name)
-    if not (node and node.metadata):
+    if node is None:
         return {}
-    annotations = node.metadata.annotations or {}
+    annotations = node["metadata"].get("annotations", {})
     return {
-        "labels": dict(node.metadata.labels or {}),
+        "labels": node["metadata"].get("labels", {}),
         "annotations": {k: v for k, v in annotations.items() if not _is_system_annotation(k)},
         "taints": [t for t in taints_of(node) if not _is_condition_taint(t)],
-        "unschedulable": bool(node.spec and node.spec.unschedulable),
+        "unschedulable": bool(node["spec"].get("unschedulable")),
     }
 
 
@@ -162,8 +154,8 @@ def restore_user_settings(topology: Topology, name: str, settings: Mapping[str, 
     """Apply the user's settings from a replaced node to its replacement."""
     wait_registered(topology, name)
 
-    def build_patch(node: KubeNode) -> dict[str, Any]:
-        labels = (node.metadata.labels or {}) if node.metadata else {}
+    def build_patch(node: Json) -> Json:
+        labels = node["metadata"].get("labels", {})
         removed = dict.fromkeys(labels.keys() - settings["labels"].keys())
         taints = [t for t in taints_of(node) if _is_condition_taint(t)]
         return {
@@ -203,12 +195,6 @@ def delete_unknown_nodes(topology: Topology) -> None:
 def delete_node(topology: Topology, name: str) -> None:
     """Delete a removed node's object and force-delete its pods, which cannot terminate."""
     with connect(topology) as api:
-        with api_client.ignore_not_found():
-            api.delete(KubeNode, name)
-        for pod in api.list(Pod, namespace="*", fields={"spec.nodeName": name}):
-            if pod.metadata and pod.metadata.name:
-                with api_client.ignore_not_found():
-                    api.delete(
-                        Pod, pod.metadata.name, namespace=str(pod.metadata.namespace),
-                        grace_period=0,
-                    )  # fmt: skip
+        api.delete(node_path(name))
+        for pod in api.objects("v1", "pods", fieldSelector=f"spec.nodeName={name}"):
+            api.delete(pod_path(pod), params={"gracePeriodSeconds": 0})

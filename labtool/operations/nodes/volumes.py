@@ -4,8 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from lightkube.resources.core_v1 import PersistentVolume
-
+from labtool.model import Json
 from labtool.model.plan.addons import ADD_ONS
 from labtool.model.plan.node import Node
 from labtool.model.plan.topology import Topology
@@ -28,7 +27,7 @@ def create_directories(provider: Provider, topology: Topology, nodes: Sequence[N
     if ADD_ONS["storage"] not in topology.addons:
         return
     with node_objects.connect(topology) as api:
-        volumes = list(api.list(PersistentVolume))
+        volumes = api.objects("v1", "persistentvolumes")
     for node in nodes:
         directories = [path for volume in volumes if (path := _volume_path(volume, node.name))]
         if not directories:
@@ -40,12 +39,11 @@ def create_directories(provider: Provider, topology: Topology, nodes: Sequence[N
         )
 
 
-def _volume_path(volume: PersistentVolume, node: str) -> str:
+def _volume_path(volume: Json, node: str) -> str:
     """Return the path of a storage add-on volume on this node, or "" for other volumes."""
-    manifest = volume.to_dict()
-    if manifest["metadata"].get("annotations", {}).get(_PROVISIONED_BY) != LOCAL_PROVISIONER:
+    if volume["metadata"].get("annotations", {}).get(_PROVISIONED_BY) != LOCAL_PROVISIONER:
         return ""
-    spec = manifest["spec"]
+    spec = volume["spec"]
     terms = spec.get("nodeAffinity", {}).get("required", {}).get("nodeSelectorTerms", ())
     expressions = [expression for term in terms for expression in term.get("matchExpressions", ())]
     names = [value for expression in expressions for value in expression["values"]]

@@ -10,11 +10,8 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 
-import httpx2
-from lightkube.core.exceptions import ApiError
-from lightkube.resources.core_v1 import Node as KubeNode
-
-from labtool.clients.kube import api_client, drain, readiness, workloads
+from labtool.clients.kube import drain, json_client, readiness, workloads
+from labtool.clients.kube.retries import RequestError
 from labtool.errors import LabtoolError, WaitTimeoutError
 from labtool.model.plan.components import Role
 from labtool.model.plan.node import Node
@@ -186,23 +183,22 @@ def verify_node(
 
 def unschedulable(topology: Topology) -> list[str]:
     """Return the names of the cordoned nodes."""
-    with api_client.client(topology) as api:
-        nodes = list(api.list(KubeNode))
-    cordoned = [node for node in nodes if node.spec and node.spec.unschedulable]
-    return [node.metadata.name or "" for node in cordoned if node.metadata]
+    with json_client.connect(topology, retry=True) as api:
+        nodes = api.objects("v1", "nodes")
+    return [node["metadata"]["name"] for node in nodes if node["spec"].get("unschedulable")]
 
 
 def _wait_for_kubelet(context: UpgradeContext, node: Node) -> None:
     """Wait until the API reports the node as Ready with the new kubelet version."""
     wanted = context.after.versions.kubernetes
     seconds = KUBELET_SECONDS * context.after.patience
-    with api_client.client(context.after, retry_seconds=0) as api:
+    with json_client.connect(context.after) as api:
         for _ in poll(seconds, every=_POLL_SECONDS):
-            status = None
-            with suppress(ApiError, httpx2.HTTPError):
-                status = api.get(KubeNode, node.name).status
-            version = status.nodeInfo.kubeletVersion if status and status.nodeInfo else ""
-            ready = workloads.is_ready(status)
+            current = {}
+            with suppress(RequestError):
+                current = api.get(json_client.node_path(node.name))
+            version = current.get("status", {}).get("nodeInfo", {}).get("kubeletVersion", "")
+            ready = workloads.is_ready(current)
             if ready and version == wanted:
                 return
     raise WaitTimeoutError(

@@ -16,6 +16,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator
 from typing import Any
 
 from labtool import wait
+from labtool.clients.kube.workloads import is_ready
 from labtool.clients.nodes.probe_job import Jobs
 from labtool.diagnosis.facts.model import NODE, Kind, Part
 from labtool.diagnosis.facts.upstream_errors import CNI_ERROR, NO_NETWORK, NOT_STARTED, error_kind
@@ -23,7 +24,7 @@ from labtool.model import Json
 from labtool.model.plan.node import Node
 from labtool.model.plan.topology import Topology
 from labtool.model.spec import networks
-from labtool.verify.cluster import pod_state, reachability_jobs
+from labtool.verify.cluster import reachability_jobs
 from labtool.verify.cluster.api import ApiRejected, CheckApi
 from labtool.verify.cluster.object_manager import START_SECONDS, ObjectManager
 from labtool.verify.cluster.pod_progress import PodProgress
@@ -120,11 +121,11 @@ class Cluster(ObjectManager):
 
         pod = poll(
             lambda: self.pods().get(name, {}),
-            pod_state.is_ready,
+            is_ready,
             seconds=remaining,
             give_up=self._startup_stalled,
         )
-        if not pod_state.is_ready(pod):
+        if not is_ready(pod):
             raise self._not_ready(name)
         return pod
 
@@ -158,7 +159,7 @@ class Cluster(ObjectManager):
         wait_for(
             what,
             lambda: self.pods().get(name, {}),
-            lambda pod: pod_state.is_ready(pod) and pod["metadata"]["uid"] != uid,
+            lambda pod: is_ready(pod) and pod["metadata"]["uid"] != uid,
             seconds=seconds,
             show=lambda _: "",
         )
@@ -191,7 +192,7 @@ class Cluster(ObjectManager):
         prefixes = tuple(f"{body['metadata']['name']}-" for body in bodies)
         for name, pod in self.pods().items():
             on_node = not nodes or pod["spec"].get("nodeName") in nodes
-            waiting = on_node and f"{name}-".startswith(prefixes) and not pod_state.is_ready(pod)
+            waiting = on_node and f"{name}-".startswith(prefixes) and not is_ready(pod)
             if waiting and NOT_STARTED.search(self._event(name)):
                 raise self._not_ready(name)
 

@@ -7,8 +7,8 @@ import threading
 import time
 from collections.abc import Mapping
 
+from labtool.clients.kube.workloads import is_ready
 from labtool.model import Json
-from labtool.verify.cluster import pod_state
 from labtool.verify.cluster.api import CheckApi
 from labtool.verify.model import CheckFailed
 from labtool.verify.resources.objects import CORE
@@ -42,7 +42,7 @@ class PodProgress:
     def observe(self, pods: Mapping[str, Json]) -> None:
         """Record the pods that have become ready."""
         for name, pod in pods.items():
-            if pod_state.is_ready(pod):
+            if is_ready(pod):
                 self._record(name, "Ready", age=0)
                 self.any_ready = True
 

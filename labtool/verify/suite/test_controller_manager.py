@@ -9,13 +9,13 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.x509.oid import NameOID
 
+from labtool.clients.kube.workloads import of_app
 from labtool.clients.nodes.probe_job import RETRY_UNTIL_OK, web
 from labtool.model import Json
 from labtool.model.pki import certificates, x509_info
 from labtool.verify.check_registry import check
 from labtool.verify.cluster.api import CheckApi
 from labtool.verify.cluster.fixtures import Cluster
-from labtool.verify.cluster.pod_state import of_app
 from labtool.verify.model import expect, masters, once, with_pods
 from labtool.verify.node import cert_checks
 from labtool.verify.node.http_assertions import expect_ok, expect_status

@@ -10,6 +10,7 @@ import shlex
 import time
 from functools import partial
 
+from labtool.clients.kube.workloads import is_ready, should_run
 from labtool.diagnosis.facts.model import Kind
 from labtool.diagnosis.facts.upstream_errors import response_kind
 from labtool.model import Json
@@ -19,7 +20,6 @@ from labtool.verify import configuration
 from labtool.verify.check_registry import check
 from labtool.verify.cluster.api import CheckApi
 from labtool.verify.cluster.fixtures import Cluster
-from labtool.verify.cluster.pod_state import is_ready, should_run
 from labtool.verify.model import cluster, expect, once, per_family, with_pods
 from labtool.verify.node.node_view import Lab, NodeView
 from labtool.verify.resources.objects import NAMESPACE, pod_on

@@ -8,6 +8,7 @@ from typing import Any
 
 from testinfra.host import Host
 
+from labtool.clients.kube.workloads import is_ready
 from labtool.clients.nodes.probe_job import KUBELET_CA, RETRY_UNTIL_OK, command, web
 from labtool.diagnosis.facts.model import Kind, Part
 from labtool.diagnosis.facts.upstream_errors import NO_NETWORK
@@ -18,7 +19,6 @@ from labtool.model.plan.skew import is_patch
 from labtool.verify import configuration
 from labtool.verify.check_registry import check
 from labtool.verify.cluster.api import CheckApi
-from labtool.verify.cluster.pod_state import is_ready
 from labtool.verify.model import POD_NETWORK, cluster, expect, masters
 from labtool.verify.node import cert_checks
 from labtool.verify.node.http_assertions import (

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from functools import partial
 
+from labtool.clients.kube.workloads import is_ready
 from labtool.diagnosis.facts.model import Kind
 from labtool.diagnosis.facts.upstream_errors import error_kind
 from labtool.verify.check_registry import check
 from labtool.verify.cluster.fixtures import Cluster
-from labtool.verify.cluster.pod_state import is_ready
 from labtool.verify.model import cluster, expect, once, with_pods
 from labtool.verify.node.node_view import NodeView
 from labtool.verify.resources.objects import CORE, HTTP, READY_FILE, pod_on

@@ -6,10 +6,10 @@ import datetime as dt
 import time
 from functools import partial
 
+from labtool.clients.kube.workloads import is_ready, of_app
 from labtool.diagnosis.facts.model import Kind
 from labtool.verify.check_registry import check
 from labtool.verify.cluster.fixtures import Cluster
-from labtool.verify.cluster.pod_state import is_ready, of_app
 from labtool.verify.model import expect, once, with_pods
 from labtool.verify.resources.objects import (
     APPS,

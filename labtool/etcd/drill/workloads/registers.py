@@ -14,27 +14,23 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from functools import partial
 from http import HTTPStatus
-from typing import Any, Protocol, TypeVar
+from typing import Any, Protocol
 
 import httpx2
-from lightkube import Client as KubeClient
-from lightkube.core.exceptions import ApiError
-from lightkube.models.meta_v1 import ObjectMeta
-from lightkube.resources.core_v1 import ConfigMap
 
 from labtool.clients.etcd.client import Client, encode
 from labtool.clients.etcd.etcd_errors import EtcdError, UnreachableError
 from labtool.clients.etcd.responses import decode, revision_of
 from labtool.clients.etcd.target import Target
-from labtool.clients.kube import api_client
+from labtool.clients.kube import json_client
+from labtool.clients.kube.json_client import Api, RejectedError, resource_path
+from labtool.clients.kube.retries import NoResponseError
 from labtool.etcd.drill.checkers.history import Value, serialize
 from labtool.etcd.drill.workloads.store_client import put_request
 from labtool.model import Json
 from labtool.model.plan.topology import Topology
 
 TIMEOUT_SECONDS = 5.0
-
-_T = TypeVar("_T")
 
 
 @dataclass(frozen=True, slots=True)
@@ -139,73 +135,73 @@ class ApiRegisters:
     https://kubernetes.io/docs/reference/using-api/api-concepts/#resource-versions
     """
 
-    def __init__(self, api: KubeClient, namespace: str) -> None:
+    def __init__(self, api: Api, namespace: str) -> None:
         self._api = api
         self._namespace = namespace
 
     def read(self, key: str) -> ReadResult:
         """Read a ConfigMap. Without a resourceVersion, the API serves a quorum read."""
-        config_map = self._send(lambda: self._api.get(ConfigMap, key, namespace=self._namespace))
+        config_map = self._send("GET", key)
         if config_map is None:
             return ReadResult(None, 0)
-        return ReadResult(json.loads((config_map.data or {})["value"]), _revision(config_map))
+        return ReadResult(json.loads(config_map["data"]["value"]), _revision(config_map))
 
     def write(self, key: str, value: Value) -> WriteResult:
         """Replace the ConfigMap or create it, retrying if another client gets there first."""
         while True:
-            result = self._store(self._api.replace, key, value)
-            result = result if result.succeeded else self._store(self._api.create, key, value)
+            result = self._store("PUT", key, value)
+            result = result if result.succeeded else self._store("POST", key, value)
             if result.succeeded:
                 return result
 
     def swap(self, key: str, known: ReadResult, value: Value) -> WriteResult:
         """Replace the known resourceVersion. This compares values too, since each is unique."""
         if known.value is None:
-            return self._store(self._api.create, key, value)
-        return self._store(self._api.replace, key, value, str(known.revision))
+            return self._store("POST", key, value)
+        return self._store("PUT", key, value, str(known.revision))
 
     def delete(self, key: str) -> None:
-        self._send(lambda: self._api.delete(ConfigMap, key, namespace=self._namespace))
+        self._send("DELETE", key)
 
-    def _store(
-        self,
-        send: Callable[[ConfigMap], ConfigMap],
-        key: str,
-        value: Value,
-        version: str | None = None,
-    ) -> WriteResult:
-        """Create or replace a key's ConfigMap with `send`."""
-        metadata = ObjectMeta(name=key, namespace=self._namespace, resourceVersion=version)
-        config_map = ConfigMap(metadata=metadata, data={"value": serialize(value)})
-        if (stored := self._send(lambda: send(config_map))) is None:
+    def _store(self, method: str, key: str, value: Value, version: str = "") -> WriteResult:
+        """Create a key's ConfigMap with POST, or replace it with PUT."""
+        metadata = {"name": key} | ({"resourceVersion": version} if version else {})
+        config_map = {
+            "apiVersion": "v1",
+            "kind": "ConfigMap",
+            "metadata": metadata,
+            "data": {"value": serialize(value)},
+        }
+        if (stored := self._send(method, "" if method == "POST" else key, config_map)) is None:
             return WriteResult(succeeded=False)
         return WriteResult(succeeded=True, revision=_revision(stored))
 
-    def _send(self, request: Callable[[], _T]) -> _T | None:
+    def _send(self, method: str, name: str, body: Json | None = None) -> Json | None:
         """Send a request. Return None if it failed with a conflict or a missing object.
 
         Raises:
             UnreachableError: the request was never sent.
             EtcdError: the outcome is unknown.
         """
+        path = resource_path("v1", "configmaps", self._namespace, name)
         try:
-            return request()
-        except ApiError as error:
-            if error.status.code in {HTTPStatus.CONFLICT, HTTPStatus.NOT_FOUND}:
+            return self._api.call(method, path, body)
+        except RejectedError as error:
+            if error.response.status_code in {HTTPStatus.CONFLICT, HTTPStatus.NOT_FOUND}:
                 return None
-            raise EtcdError(f"the API returned {error}") from error
-        except (httpx2.ConnectError, httpx2.ConnectTimeout) as error:
-            raise UnreachableError(f"cannot connect to the API: {error}") from error
-        except httpx2.HTTPError as error:
-            raise EtcdError(f"the API did not respond: {error}") from error
+            raise EtcdError(f"the API returned {error.cause}") from error
+        except NoResponseError as error:
+            if isinstance(error.__cause__, httpx2.ConnectError | httpx2.ConnectTimeout):
+                raise UnreachableError(f"cannot connect to the API: {error.cause}") from error
+            raise EtcdError(f"the API did not respond: {error.cause}") from error
 
 
 @contextmanager
 def connect_to_api(topology: Topology) -> Iterator[ApiRegisters]:
     """Open a connection that reaches the API as other commands do."""
-    with api_client.client(topology, TIMEOUT_SECONDS * topology.patience, retry_seconds=0) as api:
+    with json_client.connect(topology, TIMEOUT_SECONDS * topology.patience) as api:
         yield ApiRegisters(api, "default")
 
 
-def _revision(config_map: ConfigMap) -> int:
-    return int((config_map.metadata and config_map.metadata.resourceVersion) or 0)
+def _revision(config_map: Json) -> int:
+    return int(config_map["metadata"]["resourceVersion"])

@@ -2,84 +2,59 @@
 
 from __future__ import annotations
 
-from contextlib import nullcontext
-from dataclasses import dataclass, field
 from typing import Any, cast
 from unittest.mock import patch
 
+import httpx2
 import pytest
-from lightkube.core.exceptions import ApiError
-from lightkube.resources.core_v1 import Namespace, Node, Pod
 
-from labtool.clients.kube import api_client, drain
+from labtool.clients.kube import drain, json_client
 from labtool.errors import UsageError, WaitTimeoutError
+from labtool.model import Json
 from labtool.model.plan.topology import Topology
+from tests.fakes.kube_api import StoredApi, rejection
 
 OPTIONS = drain.DrainOptions("labtool node remove lab w1")
 
 
-def pod(name: str, owner: str = "ReplicaSet", phase: str = "Running", **metadata: Any) -> Pod:
+def pod(name: str, owner: str = "ReplicaSet", phase: str = "Running", **metadata: Any) -> Json:
     """Return a pod on w1 with this kind of owner."""
     owners = [{"kind": owner, "name": "o", "uid": "u", "apiVersion": "v1", "controller": True}]
-    defaults = {"name": name, "namespace": "default", "ownerReferences": owners if owner else []}
-    return Pod.from_dict({"metadata": defaults | metadata, "status": {"phase": phase}})
+    defaults = {
+        "name": name,
+        "namespace": "default",
+        "uid": name,
+        "ownerReferences": owners if owner else [],
+    }
+    return {"metadata": defaults | metadata, "spec": {"nodeName": "w1"}, "status": {"phase": phase}}
 
 
-class _Response:
-    def __init__(self, code: int, message: str, cause: str = "") -> None:
-        causes = [{"reason": "DisruptionBudget", "message": cause}] if cause else []
-        self._body = {"code": code, "message": message, "details": {"causes": causes}}
-
-    def json(self) -> dict[str, Any]:
-        return self._body
+BUDGET = rejection(
+    429, details={"causes": [{"message": "The disruption budget web needs 2 healthy pods"}]}
+)
 
 
-def api_error(code: int, message: str, cause: str = "") -> ApiError:
-    """Return an API error with this status."""
-    return ApiError(response=_Response(code, message, cause))  # type: ignore[arg-type]
+class Api(StoredApi):
+    """A cluster with the single node w1. An eviction gets the next response queued for its pod."""
 
+    def __init__(self, pods, rejections=None, *, unschedulable=False, terminating=False):
+        node = {"metadata": {"name": "w1"}, "spec": {"unschedulable": unschedulable}}
+        deletion = {"deletionTimestamp": "2026-12-01T10:00:00Z"} if terminating else {}
+        namespace = {"metadata": {"name": "default", **deletion}}
+        super().__init__(self._reject, pods=pods, nodes=[node], namespaces=[namespace])
+        self._rejections = rejections or {}
 
-BUDGET = api_error(429, "Cannot evict pod", "The disruption budget web needs 2 healthy pods")
+    def _reject(self, request):
+        queued = self._rejections.get(request.url.path.split("/")[-2])
+        return queued.pop(0) if queued else None
 
-
-@dataclass
-class Api:
-    """A fake lightkube Client for a cluster with the single node w1."""
-
-    pods: list[Pod]
-    rejections: dict[str, list[ApiError]] = field(default_factory=dict)
-    unschedulable: bool | None = None
-    actions: list[str] = field(default_factory=list)
-    terminating: tuple[str, ...] = ()
-
-    def list(self, kind: type[Any], *, namespace: str, fields: dict[str, str]) -> list[Pod]:
-        """Return the pods on the node."""
-        assert (kind, namespace, fields) == (Pod, "*", {"spec.nodeName": "w1"})
-        return list(self.pods)
-
-    def get(self, kind: type[Any], name: str) -> Node | Namespace:
-        """Return the node w1 or a namespace."""
-        if kind is Namespace:
-            when = "2026-12-01T10:00:00Z" if name in self.terminating else None
-            return Namespace.from_dict({"metadata": {"name": name, "deletionTimestamp": when}})
-        assert kind is Node
-        if name != "w1":
-            raise api_error(404, "not found")
-        return Node.from_dict({"spec": {"unschedulable": self.unschedulable}})
-
-    def patch(self, kind: type[Any], name: str, change: dict[str, Any]) -> None:
-        """Cordon or uncordon the node."""
-        assert (kind, name) == (Node, "w1")
-        self.unschedulable = change["spec"]["unschedulable"]
-        self.actions.append("cordon" if self.unschedulable else "uncordon")
-
-    def create(self, obj: Any, name: str, *, namespace: str) -> None:
-        """Evict a pod immediately, unless a rejection is queued for it."""
-        assert (obj.metadata.name, namespace) == (name, "default")
-        self.actions.append(name)
-        if waiting := self.rejections.get(name):
-            raise waiting.pop(0)
-        self.pods = [p for p in self.pods if p.metadata and p.metadata.name != name]
+    @property
+    def actions(self) -> list[str]:
+        """The evicted pods, and the changes of the node."""
+        return [
+            name if method == "POST" else "cordon" if body["spec"]["unschedulable"] else "uncordon"
+            for method, name, body in self.writes
+        ]
 
 
 @pytest.fixture(autouse=True)
@@ -90,7 +65,7 @@ def _no_waiting(monkeypatch: pytest.MonkeyPatch) -> None:
 
 def run_drain(api: Api, options: drain.DrainOptions = OPTIONS, name: str = "w1") -> list[str]:
     """Drain the node and return the evicted pods."""
-    with patch.object(api_client, "client", return_value=nullcontext(api)):
+    with patch.object(json_client, "connect", return_value=api.client()):
         return drain.drain(cast("Topology", None), name, options, lambda _: None)
 
 
@@ -110,7 +85,7 @@ def test_completed_pod_does_not_block_drain() -> None:
 
 def test_drain_retries_eviction_until_budget_allows_it() -> None:
     """A pod that disappears in the meantime counts as evicted."""
-    api = Api([pod("web"), pod("other")], {"web": [BUDGET], "other": [api_error(404, "gone")]})
+    api = Api([pod("web"), pod("other")], {"web": [BUDGET], "other": [rejection(404)]})
     assert run_drain(api, drain.DrainOptions("c", seconds=60)) == ["default/web", "default/other"]
     assert api.actions.count("web") == 2
 
@@ -124,17 +99,15 @@ def test_drain_timeout_names_blocking_budget_and_uncordons_node() -> None:
     assert api.actions[-1] == "uncordon"
 
 
-def test_drain_ignores_replacement_pod_that_tolerates_cordon(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
+def test_drain_ignores_replacement_pod_that_tolerates_cordon() -> None:
     """Its Deployment would recreate it on the same node forever."""
-    api, evict = Api([pod("web-1", uid="1")]), Api.create
+    api = Api([pod("web-1")])
 
-    def create(self: Api, obj: Any, name: str, *, namespace: str) -> None:
-        evict(self, obj, name, namespace=namespace)
-        self.pods.append(pod(f"web-{len(self.actions)}", uid=str(len(self.actions))))
+    def recreate(request: httpx2.Request) -> None:
+        if request.method == "POST":
+            api.objects["pods"].append(pod(f"web-{len(api.actions)}"))
 
-    monkeypatch.setattr(Api, "create", create)
+    api.intercept = recreate
     assert run_drain(api) == ["default/web-1"]
     assert api.actions == ["cordon", "web-1"]
 
@@ -143,7 +116,7 @@ def test_failed_drain_keeps_previously_cordoned_node_cordoned() -> None:
     api = Api([pod("web")], {"web": [BUDGET] * 1000}, unschedulable=True)
     with pytest.raises(WaitTimeoutError):
         run_drain(api)
-    assert api.unschedulable
+    assert "uncordon" not in api.actions
 
 
 def test_drain_waits_for_terminating_pod_without_evicting_it() -> None:
@@ -168,13 +141,23 @@ def test_drain_needs_no_force_for_terminating_pods_or_namespaces() -> None:
     terminating = pod("going", "", deletionTimestamp="2026-12-01T10:00:00Z")
     with pytest.raises(WaitTimeoutError, match="still has pods"):
         run_drain(Api([terminating]))
-    assert run_drain(Api([pod("probe", "")], terminating=("default",))) == ["default/probe"]
+    assert run_drain(Api([pod("probe", "")], terminating=True)) == ["default/probe"]
 
 
 def test_draining_missing_node_evicts_nothing() -> None:
     assert run_drain(Api([pod("web")]), name="w2") == []
 
 
-def test_eviction_rejection_reason_falls_back_to_status_message() -> None:
-    """The error has no causes if two budgets match one pod."""
-    assert drain.rejection_reason(api_error(500, "more than one budget")) == "more than one budget"
+@pytest.mark.parametrize(
+    ("response", "reason"),
+    [
+        (rejection(500, "more than one budget"), "more than one budget"),
+        (httpx2.Response(502, text="<html>"), "502 Bad Gateway"),
+    ],
+)
+def test_eviction_rejected_without_causes_reports_the_message_or_status(
+    response: httpx2.Response, reason: str
+) -> None:
+    with pytest.raises(WaitTimeoutError) as error:
+        run_drain(Api([pod("web")], {"web": [response] * 1000}))
+    assert error.value.cause == f"default/web: {reason}"

@@ -7,7 +7,6 @@ import os
 import pytest
 
 from labtool.cli.commands.kubectl import _subcommand
-from labtool.clients.kube import api_client
 from labtool.model import pki
 from labtool.model.kubeconfig import namespace, user_config
 from labtool.model.kubeconfig.namespace import default_namespace
@@ -76,7 +75,6 @@ def test_labs_kubeconfig_keeps_the_namespace_if_no_other_file_has_the_context(ad
     with namespace.editable(admin, CONTEXT, pytest.fail):
         user_config.set_namespace(admin, CONTEXT, "shop")
     assert default_namespace(admin, CONTEXT, pytest.fail) == "shop"
-    assert api_client.client(lab.find("blue")).namespace == "default"
 
 
 @pytest.mark.parametrize("update", [user_config.merge, user_config.refresh])

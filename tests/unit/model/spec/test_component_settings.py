@@ -4,7 +4,6 @@ import json
 
 import pytest
 import yaml
-from lightkube.resources.core_v1 import Node as KubeNode
 
 from labtool.diagnosis.drift import scan
 from labtool.errors import SpecError
@@ -110,7 +109,7 @@ def test_extra_volumes_replace_built_in_ones_only_at_the_same_mount_path(tmp_pat
 def configured(item, settings):
     """Return a control-plane Node after a lab with these settings has patched it."""
     topology = lab(nodes={"m1": settings})
-    patch = labels_and_taints.patch(topology, topology.node("m1"), KubeNode.from_dict(item))
+    patch = labels_and_taints.patch(topology, topology.node("m1"), item)
     item = merged(item, patch or {})
     for key in ("labels", "annotations"):
         item["metadata"][key] = {k: v for k, v in item["metadata"][key].items() if v is not None}

@@ -11,7 +11,7 @@ import pytest
 import yaml
 
 from labtool import cli
-from labtool.clients.kube import api_client
+from labtool.clients.kube import json_client
 from labtool.console import Console
 from labtool.errors import LabtoolError
 from labtool.model import pki
@@ -104,7 +104,7 @@ def test_foreign_kubeconfig_entries_are_kept_but_never_used(
     assert executed == [
         ["kubectl", "--context=labtool-blue", "get", "nodes", str(kubeconfig_path(blue))]
     ]
-    assert api_client.client(blue)._client.config.cluster.server == api_urls.api_server(blue)
+    assert json_client.connect(blue).server == api_urls.api_server(blue)
     assert CheckApi.for_lab(blue).server == api_urls.api_server(blue)
     pki.write_admin_kubeconfig(
         pki.Store(kubeconfig_path(blue).parent), blue.name, api_urls.api_server(blue)

@@ -2,53 +2,21 @@
 
 from __future__ import annotations
 
-from contextlib import nullcontext
-from dataclasses import dataclass, field
 from typing import Any, NoReturn
 
 import pytest
-from httpx2 import ReadTimeout
-from lightkube.core.exceptions import ApiError
-from lightkube.resources.core_v1 import Node
+from httpx2 import ReadTimeout, Request, Response
 
-from labtool.clients.kube import api_client
 from labtool.errors import LabtoolError
 from labtool.model.plan.planning import with_addons
 from labtool.model.plan.topology import Topology
 from labtool.operations.nodes import node_objects, volumes
 from labtool.provision.providers.docker import DockerProvider
+from tests.fakes.kube_api import StoredApi, rejection
 
 CONTROL_PLANE_TAINT = {"key": "node-role.kubernetes.io/control-plane", "effect": "NoSchedule"}
 USER_TAINT = {"key": "mine", "value": "yes", "effect": "NoExecute"}
 NOT_READY_TAINT = {"key": "node.kubernetes.io/not-ready", "effect": "NoSchedule"}
-
-
-class _Conflict:
-    def json(self) -> dict[str, object]:
-        return {"code": 409, "message": "the object has been modified"}
-
-
-@dataclass
-class Api:
-    """A fake lightkube Client with one node. The first `conflicts` patches fail with 409."""
-
-    node: dict[str, Any]
-    conflicts: int = 0
-    changes: list[dict[str, Any]] = field(default_factory=list)
-
-    def get(self, kind: type[Any], name: str) -> Node:
-        assert (kind, name) == (Node, "w1")
-        return Node.from_dict(self.node)
-
-    def list(self, kind: type[Any]) -> list[Node]:
-        return [self.get(kind, "w1")]
-
-    def patch(self, kind: type[Any], name: str, change: dict[str, Any], **_: object) -> None:
-        assert (kind, name) == (Node, "w1")
-        if self.conflicts:
-            self.conflicts -= 1
-            raise ApiError(response=_Conflict())  # type: ignore[arg-type]
-        self.changes.append(change)
 
 
 def node(taints: list[dict[str, str]], **more: Any) -> dict[str, Any]:
@@ -58,22 +26,27 @@ def node(taints: list[dict[str, str]], **more: Any) -> dict[str, Any]:
     return {"metadata": metadata, "spec": {"taints": taints, **more}, "status": ready}
 
 
-def use(monkeypatch: pytest.MonkeyPatch, api: Api) -> Api:
-    """Make labtool use this fake API."""
-    monkeypatch.setattr(api_client, "client", lambda *_, **__: nullcontext(api))
-    return api
+def use(monkeypatch: pytest.MonkeyPatch, item: dict[str, Any], conflicts: int = 0) -> StoredApi:
+    """Serve one node. The first `conflicts` patches fail with 409."""
+
+    def conflict(request: Request) -> Response | None:
+        return (
+            rejection(409) if request.method == "PATCH" and len(api.writes) <= conflicts else None
+        )
+
+    api = StoredApi(conflict, nodes=[item])
+    return api.install(monkeypatch)
 
 
-class _TimingOutClient:
-    def __getattr__(self, _: str) -> NoReturn:
-        raise ReadTimeout("timed out")
+def time_out(_: Request) -> NoReturn:
+    raise ReadTimeout("timed out")
 
 
 def test_api_timeout_on_node_object_raises_a_retryable_error(
     three_masters: Topology, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """API servers can be slow to respond just after they are reconfigured."""
-    monkeypatch.setattr(api_client, "client", lambda *_, **__: nullcontext(_TimingOutClient()))
+    StoredApi(time_out).install(monkeypatch)
     topology = with_addons(three_masters, ["storage"])
     provider = DockerProvider.__new__(DockerProvider)
     for operation in (
@@ -105,12 +78,13 @@ def test_node_taint_update_changes_only_control_plane_taint_and_retries_conflict
     expected: list[dict[str, str]] | None,
 ) -> None:
     """Unchanged nodes are not returned, so a rollback does not touch them."""
-    api = use(monkeypatch, Api(node(taints), conflicts=1 if expected else 0))
+    api = use(monkeypatch, node(taints), conflicts=1)
     assert node_objects.set_control_plane_taint(three_masters, ["w1"], on=on) == (
         [] if expected is None else ["w1"]
     )
-    assert [c["spec"]["taints"] for c in api.changes] == ([] if expected is None else [expected])
-    assert all(c["metadata"]["resourceVersion"] == "7" for c in api.changes)
+    changes = [body for _, _, body in api.writes]
+    assert [c["spec"]["taints"] for c in changes] == ([] if expected is None else [expected] * 2)
+    assert all(c["metadata"]["resourceVersion"] == "7" for c in changes)
 
 
 def test_replacement_node_gets_user_settings_but_not_system_annotations(
@@ -122,18 +96,13 @@ def test_replacement_node_gets_user_settings_but_not_system_annotations(
         node_objects._MARKED_ANNOTATION: "s",
     }
     labels = {"zone": "a", "kubernetes.io/hostname": "w1"}
-    use(
-        monkeypatch,
-        Api(node([NOT_READY_TAINT, USER_TAINT], unschedulable=True,
-                 metadata={"labels": labels, "annotations": annotations})),
-    )  # fmt: skip
+    metadata = {"labels": labels, "annotations": annotations}
+    use(monkeypatch, node([NOT_READY_TAINT, USER_TAINT], unschedulable=True, metadata=metadata))
     settings = node_objects.read_user_settings(three_masters, "w1")
     fresh = {"kubernetes.io/hostname": "w1", "node.kubernetes.io/exclude-from-external-lb": ""}
-    api = use(
-        monkeypatch, Api(node([NOT_READY_TAINT, CONTROL_PLANE_TAINT], metadata={"labels": fresh}))
-    )
+    api = use(monkeypatch, node([NOT_READY_TAINT, CONTROL_PLANE_TAINT], metadata={"labels": fresh}))
     node_objects.restore_user_settings(three_masters, "w1", settings)
-    (change,) = api.changes
+    ((_, _, change),) = api.writes
     assert change["spec"] == {"taints": [NOT_READY_TAINT, USER_TAINT], "unschedulable": True}
     assert change["metadata"]["labels"] == {
         **labels,
@@ -148,5 +117,5 @@ def test_replacement_node_gets_user_settings_but_not_system_annotations(
 def test_unregistered_node_has_no_user_settings(
     three_masters: Topology, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    use(monkeypatch, Api(node([])))
+    use(monkeypatch, node([]))
     assert node_objects.read_user_settings(three_masters, "w9") == {}

@@ -2,22 +2,21 @@
 
 from __future__ import annotations
 
-from contextlib import nullcontext
 from typing import Any, cast
 from unittest import mock
 
 import pytest
-from lightkube.resources.core_v1 import PersistentVolume
 
-from labtool.clients.kube import api_client
+from labtool.model import Json
 from labtool.model.plan.planning import with_addons
 from labtool.model.plan.topology import Topology
 from labtool.operations.nodes import volumes
 from labtool.process import ExecResult
 from labtool.provision.providers import Provider
+from tests.fakes.kube_api import StoredApi
 
 
-def volume(name: str, node: str, provisioner: str = "rancher.io/local-path") -> PersistentVolume:
+def volume(name: str, node: str, provisioner: str = "rancher.io/local-path") -> Json:
     """Build a volume like those that the provisioner creates."""
     affinity = {"key": "kubernetes.io/hostname", "operator": "In", "values": [node]}
     spec: dict[str, Any] = {
@@ -25,7 +24,7 @@ def volume(name: str, node: str, provisioner: str = "rancher.io/local-path") -> 
         "nodeAffinity": {"required": {"nodeSelectorTerms": [{"matchExpressions": [affinity]}]}},
     }
     metadata = {"name": name, "annotations": {"pv.kubernetes.io/provisioned-by": provisioner}}
-    return PersistentVolume.from_dict({"metadata": metadata, "spec": spec})
+    return {"metadata": metadata, "spec": spec}
 
 
 def test_only_the_nodes_own_addon_volumes_are_recreated_world_writable(
@@ -37,8 +36,7 @@ def test_only_the_nodes_own_addon_volumes_are_recreated_world_writable(
         volume("c", "m2", provisioner="others"),
         volume("d", "m2"),
     ]
-    api = mock.Mock(list=lambda _: existing)
-    monkeypatch.setattr(api_client, "client", lambda *_, **__: nullcontext(api))
+    StoredApi(persistentvolumes=existing).install(monkeypatch)
     provider = mock.Mock(execute=mock.Mock(return_value=ExecResult(0, "")))
     node = three_masters.node("m2")
     volumes.create_directories(cast("Provider", provider), three_masters, [node])

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Callable
 from pathlib import Path
 from types import SimpleNamespace
-from typing import Any, Self, cast
+from typing import Any, cast
 
 import pytest
 
-from labtool.clients.kube import api_client, drain
+from labtool.clients.kube import drain
 from labtool.clients.kube.drain import DrainOptions
 from labtool.errors import LabtoolError, WaitTimeoutError
 from labtool.model.plan.planning import with_versions
@@ -21,6 +21,7 @@ from labtool.operations.upgrade import node_binaries, node_steps
 from labtool.operations.upgrade.node_steps import UpgradeContext
 from labtool.provision.artifacts.node.node_archive import Bundle
 from labtool.provision.providers import Provider
+from tests.fakes.kube_api import StoredApi
 from tests.helpers.pinned import PREVIOUS
 from tests.helpers.plans import plan
 
@@ -169,19 +170,8 @@ def test_upgrade_continues_if_a_failed_check_recovers(actions, tmp_path, monkeyp
 def test_upgrade_reports_the_last_node_status_if_the_kubelet_times_out(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    class Client:
-        def __enter__(self) -> Self:
-            return self
-
-        def __exit__(self, *_: object) -> None:
-            pass
-
-        def get(self, *_: object) -> Any:
-            info = type("I", (), {"kubeletVersion": OLD})
-            status = type("S", (), {"nodeInfo": info, "conditions": []})
-            return type("N", (), {"status": status})
-
-    monkeypatch.setattr(api_client, "client", lambda *_, **__: Client())
+    node = {"metadata": {"name": "m1"}, "status": {"nodeInfo": {"kubeletVersion": OLD}}}
+    StoredApi(nodes=[node]).install(monkeypatch)
     monkeypatch.setattr(node_steps, "KUBELET_SECONDS", -1)
     context = upgrade_context("3-master", tmp_path)
     with pytest.raises(WaitTimeoutError, match="m1 was not Ready with kubelet") as caught:
