@@ -162,6 +162,13 @@ add_api_volume() {
     "s|^  volumes:|&\n  - {name: $1, hostPath: {path: $2, type: DirectoryOrCreate}}|"
 }
 
+# add_scheduler_config FILE: mount a file of the node in the scheduler's pod, and pass it as --config
+add_scheduler_config() {
+  edit $MANIFESTS/kube-scheduler.yaml "s|^    - kube-scheduler\$|&\n    - --config=$1|" \
+    "s|^    volumeMounts:|&\n    - mountPath: $1\n      name: config\n      readOnly: true|" \
+    "s|^  volumes:|&\n  - name: config\n    hostPath:\n      path: $1\n      type: File|"
+}
+
 # flag_of PROCESS NAME: print the last value of a running process's flag --NAME, or nothing
 flag_of() { tr '\0' ' ' <"/proc/$(pidof -s "$1")/cmdline" | grep -oP -- " --$2[= ]\K\S+" | tail -1; }
 

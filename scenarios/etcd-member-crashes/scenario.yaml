@@ -38,12 +38,7 @@ faults:
   - where: m2
     do: |
       stop_control_plane
-      # Keep the two meta pages, and zero the pages that they refer to.
-      db=/var/lib/etcd/member/snap/db
-      size=$(stat -c %s $db)
-      truncate -s $((2 * $(getconf PAGESIZE))) $db
-      truncate -s "$size" $db
-      systemctl start kubelet
+      inject etcd-database-corrupt
 symptom:
   where: m2
   shows: |

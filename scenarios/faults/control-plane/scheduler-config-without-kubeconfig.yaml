@@ -11,9 +11,7 @@ do: |
   kind: KubeSchedulerConfiguration
   percentageOfNodesToScore: $PERCENTAGE
   END
-  edit $MANIFESTS/kube-scheduler.yaml "s|^    - kube-scheduler\$|&\n    - --config=$config|" \
-    "s|^    volumeMounts:|&\n    - mountPath: $config\n      name: config\n      readOnly: true|" \
-    "s|^  volumes:|&\n  - name: config\n    hostPath:\n      path: $config\n      type: File|"
+  add_scheduler_config $config
 complaint: pods-pending
 cause:
   en: >-

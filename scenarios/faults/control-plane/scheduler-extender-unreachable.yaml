@@ -14,9 +14,7 @@ do: |
   - urlPrefix: http://127.0.0.1:$PORT/gpu-scheduler
     filterVerb: filter
   END
-  edit $MANIFESTS/kube-scheduler.yaml "s|^    - kube-scheduler\$|&\n    - --config=$config|" \
-    "s|^    volumeMounts:|&\n    - mountPath: $config\n      name: config\n      readOnly: true|" \
-    "s|^  volumes:|&\n  - name: config\n    hostPath:\n      path: $config\n      type: File|"
+  add_scheduler_config $config
   restart_pod kube-scheduler
 complaint: pods-pending
 cause:

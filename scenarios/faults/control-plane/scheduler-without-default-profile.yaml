@@ -20,9 +20,7 @@ do: |
           type: MostAllocated
   END
   old=$(crictl ps -q --name '^kube-scheduler$')
-  edit $MANIFESTS/kube-scheduler.yaml "s|^    - kube-scheduler\$|&\n    - --config=$config|" \
-    "s|^    volumeMounts:|&\n    - mountPath: $config\n      name: config\n      readOnly: true|" \
-    "s|^  volumes:|&\n  - hostPath:\n      path: $config\n      type: File\n    name: config|"
+  add_scheduler_config $config
   [ -z "$old" ] || crictl stop -t 1 "$old" || true
 complaint: pods-pending
 cause:

@@ -7,9 +7,11 @@ where: one master
 do: |
   systemctl stop kubelet
   crictl pods -q --namespace kube-system --name '^etcd-' | xargs -r crictl --timeout=60s rmp -f
+  # Keep the two meta pages, and zero the pages that they refer to.
   db=/var/lib/etcd/member/snap/db
   size=$(stat -c %s $db)
-  dd if=/dev/zero of=$db bs=4096 seek=2 count=$((size / 4096 - 2)) conv=notrunc
+  truncate -s $((2 * $(getconf PAGESIZE))) $db
+  truncate -s "$size" $db
   restart_pod etcd
 complaint: degraded
 cause:

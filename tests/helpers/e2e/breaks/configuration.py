@@ -9,10 +9,6 @@ from tests.helpers.e2e.breaks.model import MASTERS, Batch, Fault, Step, expect_o
 
 REAPPLY = "kc apply --validate=false -R -f /etc/kubernetes/addons"
 UNKNOWN_PEER_URL = "https://192.0.2.1:2380"
-ETCDCTL = (
-    "etcdctl --endpoints=https://127.0.0.1:2379 --cacert=$PKI/etcd/ca.crt "
-    "--cert=$PKI/etcd/healthcheck-client.crt --key=$PKI/etcd/healthcheck-client.key"
-)
 _SHIFT_CLOCK = """
 cat >/usr/local/sbin/python3 <<'DONE'
 #!/usr/bin/python3
@@ -309,8 +305,8 @@ _COMPONENTS = (
         (
             Step(
                 "m1",
-                f"{ETCDCTL} member add ghost --learner --peer-urls={UNKNOWN_PEER_URL}",
-                f"{ETCDCTL} member remove $({ETCDCTL} member list"
+                f"member member add ghost --learner --peer-urls={UNKNOWN_PEER_URL}",
+                f"member member remove $(member member list"
                 f" | grep {UNKNOWN_PEER_URL} | cut -d, -f1)",
             ),
         ),

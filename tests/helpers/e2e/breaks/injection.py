@@ -54,6 +54,7 @@ def _shell_variables(lab: Lab, node: str) -> str:
         "PODS": lab.topology["pod_cidr"].partition(",")[0],
         "PODS6": lab.topology["pod_cidr"].rpartition(",")[2],
         "SERVICES6": lab.topology["service_cidr"].rpartition(",")[2],
+        "RUNTIME": "containerd",
         "PACE": math.ceil(pace.scaled(1)),
         "VERSION": RELEASE.kubernetes,
         "VIRTUAL": lab.topology["virtual_address"],

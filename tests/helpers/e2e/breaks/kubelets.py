@@ -83,8 +83,7 @@ FLAGS = Batch(
             (
                 Step(
                     "m1",
-                    f"issue {_SERVING_CERT} $PKI/ca '/O=system:nodes/CN=system:node:m1' "
-                    "365 IP:$ADDRESS",
+                    "inject kubelet-serving-cert-wrong-san SAN=IP:$ADDRESS",
                     f"back {_SERVING_CERT}",
                 ),
             ),
@@ -229,7 +228,7 @@ STOPPED = Batch(
             (
                 Step(
                     "m2",
-                    f"keep {_CNI}; rm {_CNI}",
+                    f"keep {_CNI}\ninject cni-config-missing",
                     f"back {_CNI}",
                     wait="soon 60 'condition m2 False'",
                     healed="soon 60 'condition m2 True'",

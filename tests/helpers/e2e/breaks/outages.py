@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from tests.helpers.e2e.breaks.configuration import ETCDCTL
 from tests.helpers.e2e.breaks.model import MASTERS, Batch, Fault, Step, expect_on_nodes
 
 BALANCER_DOWN = Batch(
@@ -34,7 +33,7 @@ BALANCER_DOWN = Batch(
         ),
         Fault(
             "etcd has no space left",
-            (Step("m1", "inject etcd-alarm-not-disarmed", f"{ETCDCTL} alarm disarm"),),
+            (Step("m1", "inject etcd-alarm-not-disarmed", "member alarm disarm"),),
             # The members still commit proposals, so ETCD-HEALTH passes.
             {"ETCD-ALARM": "etcd has raised an alarm"},
             also=tuple(f"PORTS-OPEN[{m}:{port}]" for m in MASTERS for port in (10257, 10259)),
@@ -125,7 +124,7 @@ NO_CONTROLLERS = Batch(
                     # (docs/etcd/failover.md).
                     "mv $kept/etcd.yaml $MANIFESTS/; systemctl restart kubelet",
                     wait="soon 60 '! pidof etcd'",
-                    healed=f"soon 90 '{ETCDCTL} endpoint health'",
+                    healed="soon 90 'member endpoint health'",
                 ),
             ),
             {

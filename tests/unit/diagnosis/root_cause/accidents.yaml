@@ -898,14 +898,7 @@
   steps:
   - node: m1
     run: |
-      mv /etc/kubernetes/manifests/etcd.yaml /root/etcd.yaml
-      for _ in $(seq 90); do pgrep -x etcd >/dev/null || break; sleep 1; done
-      if pgrep -x etcd; then echo 'etcd did not stop' >&2; exit 1; fi
-      db=/var/lib/etcd/member/snap/db
-      size=$(stat -c %s $db)
-      dd if=/dev/zero of=$db bs=4096 seek=2 count=$((size / 4096 - 2)) conv=notrunc
-      sleep 5
-      mv /root/etcd.yaml /etc/kubernetes/manifests/etcd.yaml
+      inject etcd-database-corrupt
   confirm:
     node: m1
     run: |
@@ -922,8 +915,7 @@
   steps:
   - node: m1
     run: |
-      kubectl patch clusterrole system:coredns --type json -p '[{"op":"test","path":"/rules/1/resources/0","value":"endpointslices"},{"op":"remove","path":"/rules/1"}]'
-      kubectl -n kube-system delete pods -l k8s-app=kube-dns
+      inject coredns-role-lacks-endpointslices
   confirm:
     node: m1
     run: |
@@ -995,12 +987,11 @@
   steps:
   - node: m1
     run: |
-      kubectl -n kube-system get configmap kube-proxy -o json | sed "s|https://$M1:|https://${M1%.*}.19:|" | kubectl replace -f -
-      kubectl -n kube-system delete pods -l k8s-app=kube-proxy
+      inject kube-proxy-old-api-address
   confirm:
     node: m1
     run: |
-      kubectl -n kube-system logs -l k8s-app=kube-proxy --tail=20 | grep -q '\.19:6443'
+      kubectl -n kube-system logs -l k8s-app=kube-proxy --tail=20 | grep -q '\.241:6443'
   cause: kubeconfig.conf in the kube-proxy ConfigMap names an address where no node exists, so kube-proxy programs no new Services.
   expect: 'kube-proxy on m1 is running but not healthy\. Cause: .*server in configmap kube-system/kube-proxy'
 - id: controller-kubeconfigs-old-address
@@ -1166,11 +1157,9 @@
   steps:
   - node: m1
     run: |
-      edit() { local new; new=$(sed "$2" "$1"); [ "$new" != "$(cat "$1")" ] || { echo "edit did not apply to $1: $2" >&2; exit 1; }; printf '%s\n' "$new" >"$1"; }
-      ectl() { local p=/etc/kubernetes/pki/etcd host=$1; shift; etcdctl --cacert $p/ca.crt --cert $p/healthcheck-client.crt --key $p/healthcheck-client.key --dial-timeout 2s --command-timeout 3s --endpoints "https://$host:2379" "$@"; }
-      ectl 127.0.0.1 --command-timeout 30s snapshot save /root/snapshot.db
+      member --command-timeout 30s snapshot save /root/snapshot.db
       etcdutl snapshot restore /root/snapshot.db --data-dir /var/lib/etcd-from-backup
-      edit /etc/kubernetes/manifests/etcd.yaml 's|--data-dir=/var/lib/etcd$|&-from-backup|'
+      inject etcd-data-dir-not-mounted
   confirm:
     node: m1
     run: |
@@ -1433,11 +1422,7 @@
   steps:
   - node: m3
     run: |
-      cd /etc/kubernetes/pki
-      openssl genrsa -traditional -out sa.key 2048
-      openssl rsa -in sa.key -pubout -out sa.pub
-      old=$(crictl ps -q --name '^kube-apiserver$')
-      [ -z "$old" ] || crictl stop -t 1 $old || true
+      inject service-account-key-differs
   confirm:
     node: m1
     run: |-
