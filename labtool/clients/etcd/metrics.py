@@ -1,5 +1,7 @@
 """Parses an etcd member's Prometheus metrics, and computes quantiles such as the p99 latency.
 
+prometheus-client's parser takes five times as long, and renames counters that lack `_total`.
+
 https://prometheus.io/docs/instrumenting/exposition_formats/
 """
 

@@ -72,6 +72,7 @@ def _inline_flag(text: str, flag: Flag) -> str:
 
 
 def _toml_field(text: str, field: Field) -> str:
+    """Edit the lines of one setting. tomlkit deletes the comments that follow a removed table."""
     lines, table, place = split_lines(text), "", 0
     parent, _, name = field.path.rpartition(".")
     if isinstance(field.value, dict):

@@ -106,7 +106,10 @@ def _rows(lines: list[str], start: int) -> Iterator[_Row]:
 
 
 def _delimiter(text: str) -> str:
-    """Return the most frequent delimiter in the first row, outside quotation marks."""
+    """Return the most frequent delimiter in the first row, outside quotation marks.
+
+    `csv.Sniffer` chooses the comma in a table with semicolons and decimal commas.
+    """
     unquoted = re.sub('"[^"]*"', "", text)
     first_row, _, _ = unquoted.strip().partition("\n")
     return max("\t;,", key=first_row.count)

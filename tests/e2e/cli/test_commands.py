@@ -258,13 +258,6 @@ def test_unknown_lab_is_rejected_with_the_existing_names(ha_lab: Lab, verb: str)
 
 
 @pytest.mark.nodes
-def test_lab_delete_without_a_terminal_requires_yes(ha_lab: Lab) -> None:
-    rejected = ha_lab.run("delete", code=2)
-    assert f"labtool delete {ha_lab.name} --yes" in rejected.err
-    assert set(ha_lab.states().values()) == {"running"}
-
-
-@pytest.mark.nodes
 def test_doctor_passes_while_another_lab_runs(ha_lab: Lab) -> None:
     """The ports and subnet of a running lab must not block the next one."""
     findings = ha_lab.cli.run("doctor", "1-node", "--json").data

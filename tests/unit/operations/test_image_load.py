@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-import io
 import json
-import tarfile
 from pathlib import Path
 from types import SimpleNamespace
-from typing import Any, cast
+from typing import cast
 
 import pytest
 
@@ -20,20 +18,10 @@ from labtool.operations import image_load
 from labtool.process import ExecResult
 from labtool.provision import providers
 from labtool.provision.artifacts.container_images import imported_images
+from tests.helpers.archives import tar_of
 from tests.helpers.plans import plan
 
 ID = "a" * 64
-
-
-def tar_of(path: Path, files: dict[str, Any]) -> Path:
-    """Write a tar archive of JSON files."""
-    with tarfile.open(path, "w") as tar:
-        for name, content in files.items():
-            data = json.dumps(content).encode()
-            info = tarfile.TarInfo(name)
-            info.size = len(data)
-            tar.addfile(info, io.BytesIO(data))
-    return path
 
 
 class Provider:

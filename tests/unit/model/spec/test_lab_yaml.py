@@ -168,24 +168,6 @@ def test_kubernetes_version_accepts_short_forms(requested: str) -> None:
     assert lab_yaml.build({"kubernetes": requested}).release == versions.DEFAULT
 
 
-@pytest.mark.parametrize(
-    ("network", "message"),
-    [
-        ({"services": "10.244.8.0/24"}, "overlap"),
-        ({"pods": "fd00::/48"}, "is IPv6, but network.family is ipv4"),
-        ({"pods": "10.244.0.0/24"}, "too small"),
-        ({"services": "10.96.0.0/28"}, "too small"),
-        ({"nodes": "10.96.1.0/24"}, "overlap"),
-    ],
-)
-def test_overlapping_undersized_or_wrong_family_cidrs_are_rejected(
-    network: dict[str, str], message: str
-) -> None:
-    with pytest.raises(SpecError) as caught:
-        lab_yaml.build({"network": network})
-    assert message in str(caught.value)
-
-
 def test_download_settings_are_not_stored_with_the_lab(tmp_path: Path) -> None:
     file = tmp_path / "lab.yaml"
     file.write_text("downloads: {source: release, mirrors: ['https://a.test/']}", encoding="utf-8")

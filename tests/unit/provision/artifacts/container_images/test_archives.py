@@ -4,13 +4,9 @@ from __future__ import annotations
 
 import bz2
 import gzip
-import io
-import json
 import lzma
-import tarfile
 from collections.abc import Callable
 from pathlib import Path
-from typing import Any
 
 import pytest
 
@@ -18,19 +14,9 @@ from labtool.errors import UsageError
 from labtool.model.spec.image_names import full_name
 from labtool.provision.artifacts.container_images import archives
 from labtool.provision.artifacts.container_images.archives import ArchivedImage
+from tests.helpers.archives import tar_of
 
 ID = "a" * 64
-
-
-def tar_of(path: Path, files: dict[str, Any]) -> Path:
-    """Write a tar archive of JSON files."""
-    with tarfile.open(path, "w") as tar:
-        for name, content in files.items():
-            data = json.dumps(content).encode()
-            info = tarfile.TarInfo(name)
-            info.size = len(data)
-            tar.addfile(info, io.BytesIO(data))
-    return path
 
 
 @pytest.mark.parametrize("config", [f"{ID}.json", f"blobs/sha256/{ID}"])
