@@ -54,6 +54,7 @@
     quorum.
   expect: ^etcd on m2 and m3 is not running.*does not contain etcd.yaml.*etcd on m1 is running without quorum
 - id: apiserver-manifest-bak
+  repair: none
   source: a trial of labtool 0.2.0
   story: Left kube-apiserver.yaml.bak in the manifests directory, then added a flag to the original and restarted the kubelet.
   lab: 1-master-1-worker
@@ -1254,7 +1255,7 @@
   cause: The kubelet on w1 exits because the server line in /etc/kubernetes/kubelet.conf is indented outside the cluster block, which leaves the cluster without a server.
   expect: 'Cause: /etc/kubernetes/kubelet.conf on w1 has no server'
 - id: forward-policy-drop
-  repair: verify
+  repair: none
   source: https://github.com/flannel-io/flannel/issues/699
   story: A node's firewall dropped forwarded packets by default, and its pods could not be reached from other nodes; here, the policy is set with nftables.
   lab: 1-master-1-worker
@@ -1673,6 +1674,7 @@
   cause: The API servers have HTTPS_PROXY set and NO_PROXY omits w1, so connections to its kubelet go to the proxy.
   expect: 'Cause: the variable HTTPS_PROXY.*m1, m2 and m3'
 - id: kubeadm-serving-csr-pending
+  repair: none
   source: https://github.com/kubernetes/kubeadm/issues/591
   story: Kubelets were told to request serving certificates, nobody approved them, and logs fail with a TLS error.
   lab: 3-master-1-worker
