@@ -5,6 +5,7 @@ from __future__ import annotations
 import posixpath
 import re
 from collections.abc import Iterator
+from dataclasses import replace
 
 from labtool.diagnosis.facts.flows import FORWARD
 from labtool.diagnosis.facts.model import API, ETCD
@@ -108,6 +109,8 @@ def keeps_members(proposal: Proposal, situation: Situation) -> Iterator[str]:
     for effect in proposal.effects:
         if effect.target is Target.STATE and (effect.node, effect.name) in situation.etcd_processes:
             yield "someone suspended etcd, as for a copy of its data; continue it when that is done"
+        if effect.node in situation.halted and effect.verb is Verb.RESTART:
+            yield "someone stopped etcd and its kubelet, as for a restore, so finish that first"
         may_start = effect.node not in situation.running or effect.name == ETCD
         if effect.node in situation.forced and effect.verb is not Verb.SEND and may_start:
             yield f"etcd on {effect.node} would start with --force-new-cluster; remove that first"
@@ -147,7 +150,7 @@ def keeps_quorum(proposal: Proposal, situation: Situation) -> Iterator[str]:
     voters, serving = set(situation.voters), set(situation.serving & situation.voters)
     if len(serving) < quorum_size(len(voters)) or any(map(_starts_cluster, proposal.effects)):
         return  # a restore ends the former cluster, and `replaces_only_idle_data` covers it
-    for effect in proposal.effects:
+    for effect in (_on_member(effect, situation) for effect in proposal.effects):
         is_member = effect.target is Target.ETCD_MEMBER
         if is_member and effect.verb is Verb.CREATE:
             voters.add(effect.node)
@@ -164,6 +167,13 @@ def keeps_quorum(proposal: Proposal, situation: Situation) -> Iterator[str]:
             yield f"etcd would lose its quorum while its member on {effect.node} {action}"
         if is_restart:
             serving.add(effect.node)
+
+
+def _on_member(effect: Effect, situation: Situation) -> Effect:
+    """Count the restart of a running member's kubelet or runtime as one of the member itself."""
+    runs_member = (effect.node, effect.name) in situation.member_runners
+    is_restart = runs_member and effect.verb is Verb.RESTART and effect.node in situation.serving
+    return replace(effect, name=ETCD) if is_restart else effect
 
 
 def _starts_cluster(effect: Effect) -> bool:

@@ -2,18 +2,22 @@
 
 from __future__ import annotations
 
+import itertools
 import re
+from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from labtool.diagnosis.facts import etcd_clusters
-from labtool.diagnosis.facts.model import API, ETCD
-from labtool.diagnosis.facts.observation import Observation, baseline_of
+from labtool.diagnosis.facts.model import API, ETCD, KUBELET
+from labtool.diagnosis.facts.observation import Instance, Observation, baseline_of
 from labtool.diagnosis.findings.model import Finding
 from labtool.diagnosis.findings.node_view import NodeView
 from labtool.diagnosis.findings.rules import operations
+from labtool.diagnosis.findings.rules.credentials import CAS, chain_of
 from labtool.diagnosis.guard import restarts
-from labtool.model.plan.components import CONTROL_PLANE
+from labtool.model.pki.x509_info import signed_by
+from labtool.model.plan.components import CONTROL_PLANE, RunsAs
 
 _MAX_SKEW_SECONDS = 600
 _FORCED = re.compile(r"""(?i)force.new.cluster(?![=: "']+false)""")
@@ -35,6 +39,9 @@ class Situation:
         foreign: the nodes that have another CA than the rest, as after joining another cluster.
         forced: the nodes whose etcd has --force-new-cluster; `running` are those on which it runs.
         etcd_processes: the node and the process ID of each member.
+        member_runners: the kubelet and the runtime of each member that is a static pod.
+        halted: the nodes on which someone has stopped both the kubelet and its member.
+        unloaded: the changed settings that a component would load, by its node and name.
         cannot_restart: the harm that a restart would do, by node and component, or by "" and a
             workload's `KIND/NAMESPACE/NAME`.
         parked: where someone moved a static pod's manifest, by its node and path.
@@ -57,6 +64,9 @@ class Situation:
     forced: frozenset[str] = frozenset()
     running: frozenset[str] = frozenset()
     etcd_processes: frozenset[tuple[str, str]] = frozenset()
+    member_runners: frozenset[tuple[str, str]] = frozenset()
+    halted: frozenset[str] = frozenset()
+    unloaded: Mapping[tuple[str, str], str] = field(default_factory=dict)
     cannot_restart: Mapping[tuple[str, str], str] = field(default_factory=dict)
     parked: Mapping[tuple[str, str], str] = field(default_factory=dict)
     tags: frozenset[tuple[str, str]] = frozenset()
@@ -81,6 +91,8 @@ def observed(views: Sequence[NodeView], findings: Sequence[Finding]) -> Situatio
         for n in (*CONTROL_PLANE, ETCD)
         if n in v.components
     )
+    members = (view for view in views if ETCD in view.components)
+    pods = [view for view in members if view.components[ETCD].runs_as is RunsAs.STATIC_POD]
     times = [view.facts.time for view in masters]
 
     def nodes_with(id_: str) -> frozenset[str]:
@@ -93,7 +105,8 @@ def observed(views: Sequence[NodeView], findings: Sequence[Finding]) -> Situatio
         serving=frozenset(name for name, status in cluster.statuses.items() if status.has_leader),
         verified=frozenset(view.name for view in views if _is_verified(view)),
         wrong_clocks=frozenset(view.name for view in views if _has_wrong_clock(view, times)),
-        operations={f.id: f.what for f in findings if f.id in operations.IDS},
+        operations=dict(_new_cas(masters))
+        | {f.id: f.what for f in findings if f.id in operations.IDS},
         drained=nodes_with("node-cordoned"),
         unregistered=nodes_with("node-unregistered"),
         foreign=nodes_with("ca-differs"),
@@ -102,6 +115,9 @@ def observed(views: Sequence[NodeView], findings: Sequence[Finding]) -> Situatio
         etcd_processes=frozenset(
             (view.name, process["pid"]) for view in views if (process := view.facts.process(ETCD))
         ),
+        member_runners=frozenset((v.name, name) for v in pods for name in (KUBELET, v.runtime)),
+        halted=frozenset(view.name for view in pods if _is_halted(view)),
+        unloaded=_unloaded(observation, findings),
         cannot_restart=dict(restarts.harms(views, findings)),
         parked={
             (view.name, path): min(copies)
@@ -116,6 +132,34 @@ def observed(views: Sequence[NodeView], findings: Sequence[Finding]) -> Situatio
         },
         healthy=dict(_healthy_texts(observation)),
     )
+
+
+def _is_halted(view: NodeView) -> bool:
+    """Return whether an enabled kubelet and its member were stopped, which no reboot does."""
+    unit = view.facts.components.get(KUBELET, Instance()).unit or {}
+    is_stopped = (unit.get("ActiveState"), unit.get("UnitFileState")) == ("inactive", "enabled")
+    return is_stopped and not view.facts.process(ETCD)
+
+
+def _unloaded(observation: Observation, findings: Sequence[Finding]) -> dict[tuple[str, str], str]:
+    settings: dict[tuple[str, str], str] = defaultdict(str)
+    for edit in (finding for finding in findings if finding.id == "setting-changed"):
+        for part in edit.parts:
+            facts = observation.nodes.get(part.node)
+            if facts and not facts.process(part.component):
+                settings[part.node, part.component] += f"{edit.field}={edit.actual}\n"
+    return settings
+
+
+def _new_cas(masters: Sequence[NodeView]) -> Iterator[tuple[str, str]]:
+    """Yield a rotation that all nodes have reached. Some clients may not trust the new CA yet."""
+    for view, name in itertools.product(masters, CAS):
+        chain = chain_of(view, f"{view.certificates_dir}/{name}")
+        roots = [ca for ca in chain if ca.subject == ca.issuer]
+        leaves = [leaf for path in view.facts.certificates for leaf in chain_of(view, path)[:1]]
+        named = [leaf for leaf in leaves if chain and leaf.issuer == chain[0].subject]
+        if len(roots) > 1 or sum(not signed_by(leaf, chain[0]) for leaf in named) > 1:
+            yield operations.ROTATION, f"{name} on {view.name} has a new CA, as in a rotation"
 
 
 def _healthy_texts(observation: Observation) -> Iterator[tuple[tuple[str, str], str]]:

@@ -42,6 +42,9 @@ _KUBELET_BINDING = "clusterrolebinding/kubeadm:apiserver-kubelet-client"
 
 def reissue(view: NodeView, path: str) -> Iterator[Item]:
     """Yield the actions that replace a credential, or none if the file is not a known one."""
+    _require_default_servers(
+        view, view.layout.kubelet_kubeconfig if path == _KUBELET_CLIENT else path
+    )
     if path in {view.layout.kubelet_kubeconfig, _KUBELET_CLIENT}:
         yield from _bootstrap_kubelet(view)
     elif path in _KUBELET_SERVER:
@@ -82,6 +85,15 @@ def set_server(_context: Context, view: NodeView, finding: Finding) -> Iterator[
         raise NoRepairError(f"decide which server {path} should use")
     yield actions.SetServer(view.name, path, f"server: {finding.actual}", f"server: {expected}")
     yield Restart(view.name, component)
+
+
+def _require_default_servers(view: NodeView, path: str) -> None:
+    """Refuse to replace a kubeconfig that has other entries, or a server that the user chose."""
+    servers = view.facts.kubeconfigs.get(path, {}).get("servers", ())
+    masters = (own for own in (view, *view.peers) if API in own.components)
+    defaults = {view.api_url, f"https://{view.topology.endpoint}", *map(_own_api, masters)}
+    if len(servers) > 1 or not defaults.issuperset(servers):
+        raise NoRepairError(f"a new {path} would lack your servers, so replace only its credential")
 
 
 def _own_api(view: NodeView) -> str:

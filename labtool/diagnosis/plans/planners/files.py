@@ -22,7 +22,7 @@ from labtool.diagnosis.facts.model import (
 from labtool.diagnosis.facts.observation import baseline_of
 from labtool.diagnosis.findings.compare import former_version
 from labtool.diagnosis.findings.model import Finding
-from labtool.diagnosis.findings.node_view import KUBELET_CONFIG, NodeView
+from labtool.diagnosis.findings.node_view import KUBELET_CONFIG, NodeView, node_views
 from labtool.diagnosis.findings.rules import kubeadm_settings
 from labtool.diagnosis.findings.rules.baselines import as_if_on
 from labtool.diagnosis.findings.rules.credentials import CAS, chain_of
@@ -164,14 +164,22 @@ def _from_record(view: NodeView, path: str) -> Iterator[Item]:
 
 
 def _from_baseline(view: NodeView, path: str) -> Iterator[Item]:
-    """Write the text that the file had when the cluster was healthy."""
+    """Write the text that the file had in the baseline, unless the cluster has changed since."""
     baseline = baseline_of(view.observation)
     before = baseline and baseline.observation.nodes.get(view.name)
     if not (baseline and before and (text := before.text(path))):
         return
-    if MARK in text or former_version([view, *view.peers], baseline):
+    former = {old.name: old for old in node_views(*baseline)}
+    pairs = [(former[peer.name], peer) for peer in view.peers if peer.name in former]
+    is_outdated = (
+        former_version([view, *view.peers], baseline)
+        or (view.stored and view.stored != former[view.name].stored)
+        or any(now.facts.text(path) not in {"", old.facts.text(path)} for old, now in pairs)
+    )
+    if is_outdated or MARK in text:
         raise NoRepairError(f"the baseline does not have the right text of {path}, so use a backup")
     pod = _static_pod(view, path)
+    yield from _without_encryption(view, path, text) if pod == API else ()
     text, mode = _as_member(view, f"{text.rstrip()}\n", pod), 0o600 if pod else 0o644
     yield actions.WriteFile(view.name, path, _remains(view, path), text, mode)
     yield f"{path} gets the settings that it has in the baseline."
@@ -234,13 +242,19 @@ def _with_kubeadm(view: NodeView, path: str) -> Iterator[Item]:
     has_proxy = any(re.search(r"(?i)name: \w+_proxy", view.facts.text(other)) for other in siblings)
     if has_proxy or _remains(view, path) is not None:
         raise NoRepairError(f"kubeadm would not keep all settings of {path}, so edit it by hand")
-    if name == API and "encryption-provider-config" not in str(view.stored):
-        if ETCD not in view.components:
-            raise NoRepairError(f"Secrets may be encrypted, so restore {path} from a backup")
-        log = etcd_wal_dir(view.facts.text(view.components[ETCD].where))
-        yield actions.RequireNoEncryption(view.name, f"{posixpath.dirname(log)}/snap/db")
+    yield from _without_encryption(view, path, str(view.stored)) if name == API else ()
     yield actions.GenerateManifest(view.name, path, None, "", 0o600, name, kubeadm.exact(view))
     yield "The manifest gets kubeadm's stored settings, without any manual edit or patch."
+
+
+def _without_encryption(view: NodeView, path: str, config: str) -> Iterator[Item]:
+    """Yield the check that no Secret is encrypted, if an API server's settings have no keys."""
+    if "encryption-provider-config" in config:
+        return
+    if ETCD not in view.components:
+        raise NoRepairError(f"Secrets may be encrypted, so restore {path} from a backup")
+    log = etcd_wal_dir(view.facts.text(view.components[ETCD].where))
+    yield actions.RequireNoEncryption(view.name, f"{posixpath.dirname(log)}/snap/db")
 
 
 def _kubelet_config(view: NodeView, path: str) -> Iterator[Item]:

@@ -286,11 +286,33 @@ def test_role_gets_back_only_the_resources_that_were_denied():
     assert '"pods"' not in script
 
 
-def test_deleted_manifest_gets_the_settings_of_the_baseline():
+@pytest.mark.parametrize("has_peer_changed", [False, True])
+def test_deleted_manifest_gets_the_settings_of_a_baseline_that_is_current(has_peer_changed):
     healthy, recording = load(), load()
+    if has_peer_changed:
+        edit_manifest(recording, "m2", "kube-scheduler", "=127.0.0.1", "=localhost")
     edit_manifest(healthy, "m1", "kube-scheduler", "--leader-elect=true", "--profiling=false")
     remove(recording, "m1", "kube-scheduler")
     baseline = Baseline(healthy.cluster(), Observation.from_dict(healthy.observation))
     observation = with_baseline(Observation.from_dict(recording.observation), baseline)
     causes = examine.conclude(recording.cluster(), observation, None, has_cluster=True).causes
-    assert "--profiling=false" in causes[0].repair.script
+    assert ("--profiling=false" in causes[0].repair.script) != has_peer_changed
+
+
+def test_nothing_is_signed_while_all_nodes_have_two_cas():
+    recording = load("kubeadm-apiserver-cert-lacks-lb")
+    assert "kubeadm init phase certs" in outcome(recording)[0]
+    for node in ("m1", "m2", "m3"):
+        files = recording.observation["nodes"][node]["certificates"]
+        files["/etc/kubernetes/pki/ca.crt"]["pem"] += files["/etc/kubernetes/pki/etcd/ca.crt"][
+            "pem"
+        ]
+    assert outcome(recording)[0] == ""
+
+
+def test_kubeconfig_with_a_server_of_its_own_is_not_replaced():
+    recording = load("kubeadm-kubelet-client-cert-expired")
+    assert "kubeconfig user" in outcome(recording)[0]
+    for facts in recording.observation["nodes"].values():
+        facts["kubeconfigs"]["/etc/kubernetes/kubelet.conf"]["servers"] *= 2
+    assert outcome(recording)[0] == ""

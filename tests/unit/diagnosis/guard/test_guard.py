@@ -265,3 +265,21 @@ def test_setting_that_worked_before_is_kept_even_if_it_fails_now():
 def test_forwarded_traffic_gets_no_exception():
     policy = Effect(Verb.CHANGE, Target.FIREWALL, "iptables -P FORWARD DROP", "w1", "forward")
     assert "how wide" in objection(policy)
+
+
+def test_kubelet_of_a_member_is_restarted_only_if_etcd_has_a_spare_vote():
+    stacked = replace(HEALTHY, member_runners=frozenset({("m1", "kubelet")}))
+    degraded = replace(stacked, serving=frozenset({"m1", "m2"}))
+    assert objection(restart("kubelet"), situation=stacked) == ""
+    assert "quorum" in objection(restart("kubelet"), situation=degraded)
+
+
+def test_member_that_was_stopped_with_its_kubelet_stays_stopped():
+    halted = replace(HEALTHY, halted=frozenset({"m1"}))
+    assert "as for a restore" in objection(restart("kubelet"), situation=halted)
+
+
+def test_component_is_not_started_with_an_untried_setting_for_its_data():
+    unloaded = {("m1", "kube-apiserver"): "--etcd-servers=https://10.9.0.1:2379"}
+    situation = replace(HEALTHY, unloaded=unloaded)
+    assert "other data" in objection(restart("kube-apiserver"), situation=situation)
