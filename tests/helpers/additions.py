@@ -329,11 +329,20 @@ class ConfigMap(Change):
 
     def record(self, site: Site) -> None:
         text = site.expand(self.text)
+        self._record_copies(site, text)
+        if obj := site.object(f"configmap/{self.name}"):
+            self._record_edit(site, obj, text)
+
+    def _record_copies(self, site: Site, text: str) -> None:
         if self.key == "Corefile" and (services := site.api.get("services") or {}).get("corefile"):
             services["corefile"] = _replaced(services["corefile"], self.replace, text)
             services["corefile_age"] = min(services.get("corefile_age") or math.inf, site.age)
-        if not (obj := site.object(f"configmap/{self.name}")):
-            return
+        lists = (site.api.get("contents") or {}).values()
+        for entry in filter(None, (own.get(f"configmap/{self.name}") for own in lists)):
+            if self.key in (data := entry["content"]["data"]):
+                data[self.key] = _replaced(data[self.key], self.replace, text)
+
+    def _record_edit(self, site: Site, obj: Json, text: str) -> None:
         if self.key in obj.get("data", ()):
             obj["data"][self.key] = _replaced(obj["data"][self.key], self.replace, text)
         path = f"data.{self.key}"
@@ -341,6 +350,8 @@ class ConfigMap(Change):
         if site.topology.configures_cluster:  # the field has the deployed and the current text
             if not row:
                 obj["fields"].append([path, "\n", f"\n{text}"])
+            elif row[1] == "\n":  # it has only earlier additions
+                row[2] += text
             elif row[2]:
                 row[2] = _replaced(row[2], self.replace, text)
             return
@@ -756,6 +767,20 @@ class Addition:
     changes: list[Change]
     everywhere: bool = False
     not_live: str = ""
+
+    def files(self) -> Iterator[tuple[str, str]]:
+        """Yield each file or ConfigMap that it writes, with the pattern that it replaces there."""
+        pending = list(self.changes)
+        while pending:
+            match change := pending.pop():
+                case Composite():
+                    pending += change.parts()
+                case Edit():
+                    yield change._file, change.replace
+                case File():
+                    yield change.path, ""
+                case ConfigMap():
+                    yield change.name, change.replace
 
     def _places(self, topology: Topology, seed: object) -> Iterator[tuple[Change, Node]]:
         """Yield each change with its nodes: all if `seed` is None, or else one or all."""

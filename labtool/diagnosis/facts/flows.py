@@ -1,21 +1,34 @@
-"""The requests between nodes that were observed to fail, and where their packets pass."""
+"""The requests between nodes that were observed to fail, and the firewall rules that match them."""
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from contextlib import suppress
 from ipaddress import ip_network
 from typing import NamedTuple
 
 from labtool.diagnosis.facts.model import API, DNS, ENDPOINT, PROXY
-from labtool.diagnosis.facts.observation import ApiFacts, Observation
+from labtool.diagnosis.facts.observation import ApiFacts, NodeFacts, Observation
 from labtool.diagnosis.facts.parts import address_of
 from labtool.model import Json
+from labtool.model.plan.components import KUBELET_PORT
 from labtool.model.plan.node import Node
 from labtool.model.plan.topology import Topology
+from labtool.node_scripts.network import covers
 
 INPUT, OUTPUT, FORWARD = "input", "output", "forward"
 _TIMED_OUT, _DNS_PORT = "timed out", 53
+PORTS = re.compile(r"(! --)?dports? (!= )?(\{[\d, -]+\}|[\d:,-]+)")
+_PROTOCOL = re.compile(r"(?<!! -p )\b(tcp|udp|icmp|icmpv6|igmp|sctp|vrrp|esp|gre)\b")
+_ADDRESS = re.compile(r"(! )?(?:-([sd])|([sd])addr) (!= )?([\da-f]*[.:][\da-f.:/]+|\{.*?\})")
+_INTERFACE = re.compile(r'(?<!! )(?:-[io]|[io]if(?:name)?) "?([\w.-]+)')
+# These matches select malformed, excessive, listed or one user's traffic, or no new connection.
+_OTHER_TRAFFIC = re.compile(
+    r"(?i)invalid|recent|limit|addrtype|tcp.flags|ufw|owner|skuid|sport|mark\b|pkttype"
+    r"|(?<!! )--(match-set|src-range|dst-range)|addr @|state (related|established)"
+)
+_IRRELEVANT = re.compile(r'comment ("[^"]*"|\S+)|reject(-| )with .*')
 
 
 class Flow(NamedTuple):
@@ -62,11 +75,19 @@ def failed_tunnels(observation: Observation, node: str) -> Iterator[tuple[str, s
     tunnels = observation.nodes[node].tunnels
     for address in (address for address, error in tunnels.items() if error == _TIMED_OUT):
         for peer, facts in observation.nodes.items():
-            interfaces = (facts.interfaces or {}).values()
-            owns = any(a.startswith(f"{address}/") for i in interfaces for a in i["addresses"])
+            device = next(
+                (d for d in facts.interfaces or () if address in _addresses(facts, d)), ""
+            )
+            source = next(iter(_addresses(observation.nodes[node], device)), address)
+            test = Passage(INPUT, "tcp", KUBELET_PORT, source, node, _TIMED_OUT)
             # A firewall may drop only the test connection. The tunnel itself uses UDP.
-            if owns and all("udp" in rule["rule"] for rule in facts.firewall):
+            if device and not any(_may_drop(facts, address, rule, test) for rule in facts.firewall):
                 yield address, peer
+
+
+def _addresses(facts: NodeFacts, device: str) -> list[str]:
+    addresses = (facts.interfaces or {}).get(device, {}).get("addresses", ())
+    return [address.partition("/")[0] for address in addresses]
 
 
 def failed_passages(topology: Topology, observation: Observation) -> dict[str, list[Passage]]:
@@ -142,3 +163,71 @@ def _of_pods(
     is_known = topology.pod_cidr != topology.service_cidr
     pods = topology.pod_cidr.split(",")[0] if is_known else ""
     return Passage(hook, protocol, port, pods, "", error)
+
+
+def hook_of(rule: Json) -> str:
+    """Return whether a rule filters the packets to, from or through its node."""
+    text = f"{rule.get('chain', '')} {rule['rule']}".lower()
+    return next((name for name in (FORWARD, OUTPUT) if name in text), INPUT)
+
+
+def blocks(facts: NodeFacts, address: str, rule: Json, passage: Passage) -> bool:
+    """Return whether a rule of the node with this address is known to drop a request's packets."""
+    text = _IRRELEVANT.sub("", rule["rule"])
+    is_silent = bool(re.search(r"(?i)\bdrop\b", text))
+    conditions = (
+        rule["packets"] != 0 and passage.hook == hook_of(rule),
+        text.startswith("ip6tables") == (":" in passage.peer) or text.startswith("nft"),
+        not passage.error or is_silent == (_TIMED_OUT in passage.error),
+        _PROTOCOL.search(text) or not passage.is_inferred,
+    )
+    is_accepted = (_matches(facts, address, other, passage) for other in rule.get("accepted", ()))
+    return all(conditions) and _matches(facts, address, text, passage) and not any(is_accepted)
+
+
+def _may_drop(facts: NodeFacts, address: str, rule: Json, passage: Passage) -> bool:
+    """Like `blocks`, but also return true if that depends on a match that labtool cannot read."""
+    text = _IRRELEVANT.sub("", rule["rule"])
+    if rule["packets"] == 0 or passage.hook != hook_of(rule) or "state invalid" in text.lower():
+        return False
+    exceptions = (r for r in rule.get("accepted", ()) if _ADDRESS.search(r) or _INTERFACE.search(r))
+    is_accepted = any(_matches(facts, address, other, passage) for other in exceptions)
+    return _matches_header(address, text, passage) and not is_accepted
+
+
+def _matches(facts: NodeFacts, address: str, rule: str, passage: Passage) -> bool:
+    text = _IRRELEVANT.sub("", rule)
+
+    def carries(interface: str) -> bool:
+        addresses = (facts.interfaces or {}).get(interface, {}).get("addresses", ())
+        return any(a.startswith(f"{address}/") or contains(passage.peer, a) for a in addresses)
+
+    is_carried = all(map(carries, _INTERFACE.findall(text)))
+    return (
+        is_carried and not _OTHER_TRAFFIC.search(text) and _matches_header(address, text, passage)
+    )
+
+
+def _matches_header(address: str, rule: str, passage: Passage) -> bool:
+    ports, protocol = PORTS.search(rule), _PROTOCOL.search(rule)
+    conditions = (
+        not protocol or protocol[1] == passage.protocol,
+        not ports or covers(ports[3], passage.port) != bool(ports[1] or ports[2]),
+        all(_has_address(address, match, passage) for match in _ADDRESS.finditer(rule)),
+    )
+    return all(conditions)
+
+
+def _has_address(own: str, match: re.Match[str], passage: Passage) -> bool:
+    is_source, is_negated = "s" in {match[2], match[3]}, bool(match[1] or match[4])
+    is_peer = passage.hook == FORWARD or is_source == (passage.hook == INPUT)
+    address = passage.peer if is_peer else own
+    return any(contains(item.strip("{ }"), address) for item in match[5].split(",")) != is_negated
+
+
+def contains(network: str, other: str) -> bool:
+    """Return whether two addresses or CIDRs overlap. Any other text overlaps nothing."""
+    with suppress(ValueError, TypeError):
+        first, second = (ip_network(text, strict=False) for text in (network, other))
+        return first.version == second.version and first.overlaps(second)
+    return False

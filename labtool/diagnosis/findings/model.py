@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import dataclasses
+import re
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
 from enum import IntEnum
@@ -15,6 +16,7 @@ from labtool.diagnosis.facts.model import EVERYTHING, Part
 from labtool.model.plan.topology import Topology
 
 _DAY, _CLOCK_SECONDS = 24 * 3600, 60
+_CAPACITY = re.compile(r"spec\.replicas$|resources\.limits\.")
 
 
 class Weight(IntEnum):
@@ -92,10 +94,17 @@ class Finding:
 
     @property
     def is_addition(self) -> bool:
-        """Whether it only adds a setting, an item of a list or a policy, as hardening does."""
+        """Whether it only adds a setting, an item of a list, a policy or capacity."""
         keeps_all = {*self.expected.split(",")} <= {"", *self.actual.split(",")}
         is_policy = self.id in {"network-policy", "webhook-intercepts"}
-        return is_policy or (self.id == "setting-changed" and keeps_all)
+        is_setting = self.id == "setting-changed"
+        return is_policy or (is_setting and keeps_all) or self._adds_capacity
+
+    @property
+    def _adds_capacity(self) -> bool:
+        """Whether it raises the number of replicas or a resource limit, in the same unit."""
+        values = re.fullmatch(r"(\d{1,9})(\w*?) (\d{1,9})\2", f"{self.expected} {self.actual}")
+        return bool(values and _CAPACITY.search(self.field) and int(values[1]) < int(values[3]))
 
     def supersedes(self, node: str) -> bool:
         """Return whether it must be dealt with before any other cause on a node."""

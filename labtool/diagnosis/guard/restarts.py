@@ -9,6 +9,7 @@ from labtool.diagnosis.facts.model import KUBELET
 from labtool.diagnosis.findings.model import Finding, Weight
 from labtool.diagnosis.findings.node_view import NodeView
 from labtool.diagnosis.findings.rules.cni_config import is_own
+from labtool.diagnosis.findings.rules.static_pods import DEFAULT_DIRECTORY
 from labtool.diagnosis.plans.planners.objects import workload_of
 from labtool.model import Json
 from labtool.model.plan.components import RunsAs
@@ -54,7 +55,9 @@ def _matters_at_start(finding: Finding) -> bool:
     if finding.id.startswith("binary-"):
         return True
     if finding.weight is Weight.CHANGE:
-        return finding.is_note and not finding.loaded
+        # Only a file is read at a start, and the kubelet applies a manifest's edit at once.
+        is_read_at_start = bool(finding.file) and not finding.file.startswith(DEFAULT_DIRECTORY)
+        return is_read_at_start and finding.is_note and not finding.loaded
     return finding.id in _NEEDED_AT_START or not finding.loaded
 
 
@@ -80,7 +83,7 @@ def _edited_cni_files(views: Sequence[NodeView], contents: dict[str, Json]) -> _
     """Yield the nodes with edits that a new pod of the CNI plugin would overwrite."""
     texts = (text for content in contents.values() for text in content.get("data", {}).values())
     template = " ".join(text for text in texts if "cniVersion" in text)
-    known = _cni_settings(template) or {f'"type":"{name}"' for name in _DEFAULT_PLUGINS}
+    known = _cni_settings(template) or _defaults_and_edits(views[0])
     for view in views:
         plugin = view.topology.pod_network
         for path in view.facts.files or ():
@@ -93,6 +96,13 @@ def _edited_cni_files(views: Sequence[NodeView], contents: dict[str, Json]) -> _
                 )
                 yield (view.name, plugin), harm
                 yield ("", workload_of(view, plugin)), harm
+
+
+def _defaults_and_edits(view: NodeView) -> set[str]:
+    """Return the usual plugins, and the settings in the edits of the components' ConfigMaps."""
+    objects = (view.observation.api and view.observation.api.objects) or ()
+    edits = (str(new) for obj in objects for path, _, new in obj["fields"] if "cni" in path)
+    return {f'"type":"{name}"' for name in _DEFAULT_PLUGINS} | _cni_settings(" ".join(edits))
 
 
 def _cni_settings(text: str) -> set[str]:

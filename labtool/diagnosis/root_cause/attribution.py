@@ -245,6 +245,12 @@ class Attribution:
             fit = _fit(finding, explanation, related, is_quoted=quoted_terms > 0)
             if fit:
                 ranked.append((fit, _tie_breakers(finding, failure, quoted_terms), finding))
+        # A change to a part that the failed requests pass comes before one to another dependency.
+        path = [Part(NETWORK), *{part for s in failure.symptoms for part in s.suspects}]
+        changes = {f for fit, _, f in ranked if fit is Fit.RELATED_CHANGE}
+        off_path = {change for change in changes if not overlaps(change.parts, path)}
+        if off_path != changes:
+            ranked = [(Fit.UNLIKELY if f in off_path else fit, key, f) for fit, key, f in ranked]
         ranked.sort(key=lambda item: item[:2], reverse=True)
         return {finding: fit for fit, _, finding in ranked}
 

@@ -227,7 +227,7 @@ def _routes(view: NodeView) -> Iterator[Finding]:
 def _blocks_failed_flow(view: NodeView, destination: str) -> bool:
     """Return whether a route covers the other end of a failed request from or to the node."""
     passages = flows.failed_passages(view.topology, view.observation).get(view.name, ())
-    return any(firewall.contains(destination, passage.peer) for passage in passages)
+    return any(flows.contains(destination, passage.peer) for passage in passages)
 
 
 def _resolver(view: NodeView) -> Iterator[Finding]:

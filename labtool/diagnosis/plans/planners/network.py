@@ -6,7 +6,7 @@ import posixpath
 import re
 from collections.abc import Iterator
 
-from labtool.diagnosis.facts.flows import INPUT
+from labtool.diagnosis.facts.flows import INPUT, contains, hook_of
 from labtool.diagnosis.findings.model import Finding
 from labtool.diagnosis.findings.node_view import NodeView
 from labtool.diagnosis.findings.rules import cni_config, firewall
@@ -73,14 +73,14 @@ def accept_traffic(_context: Context, view: NodeView, finding: Finding) -> Itera
     if rule["rule"].startswith("nft") and not (chain and all(map(_NFT_NAME.fullmatch, chain))):
         raise NoRepairError("labtool cannot identify the rule's chain")
     name = chain[-1] if chain else rule["rule"].split()[2]
-    if name.lower() != firewall.hook(rule) and "firewalld" not in chain:
+    if name.lower() != hook_of(rule) and "firewalld" not in chain:
         raise NoRepairError(f"the rules that jump to {name} decide what it drops, so review them")
     if "firewalld" in chain:
         raise NoRepairError("firewalld manages the rule. Open the port with firewall-cmd")
     passages = firewall.blocked_passages(view, rule)
     if view.topology.is_lab:  # `verify` also connects to each port from its own node
         passages += [p._replace(peer=view.node.address) for p in passages if p.hook == INPUT]
-    if passages and all(firewall.contains(passage.peer, passage.peer) for passage in passages):
+    if passages and all(contains(passage.peer, passage.peer) for passage in passages):
         yield actions.AcceptTraffic(view.name, rule, tuple(passages))
         yield "The rule stays in effect for all traffic but that of the requests which failed."
         yield "Make the same change in the firewall's configuration, or a reload undoes it."

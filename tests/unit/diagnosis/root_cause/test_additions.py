@@ -1,17 +1,18 @@
 """Tests that a harmless addition changes neither the cause of a recording nor its plan.
 
-By default, each recording gets one seeded choice of five additions. LABTOOL_TEST_ADDITIONS=N tries
-N choices, `each` tries each addition by itself, and `all` tries all of them together.
+By default, each recording gets all additions together, with seeded nodes and ages.
+LABTOOL_TEST_ADDITIONS=N tries N seeds, and `each` tries each addition by itself.
 """
 
 import os
 import pickle
-import random
 import re
+from functools import partial
 
 import pytest
 
 from labtool.diagnosis.diagnose import diagnose
+from labtool.diagnosis.facts.flows import failed_tunnels
 from labtool.diagnosis.facts.observation import Observation
 from labtool.diagnosis.root_cause.model import Confidence
 from tests.helpers.additions import Flags, additions, aged
@@ -20,20 +21,6 @@ from tests.helpers.recordings import DIRECTORY, SUFFIX, Recording
 RECORDINGS = sorted(
     str(path.relative_to(DIRECTORY)).removesuffix(SUFFIX) for path in DIRECTORY.rglob(f"*{SUFFIX}")
 )
-# The additions that would change the accident itself.
-INCOMPATIBLE = {
-    # It breaks the pods that use the DNS Service's address. With a cache, no pod does.
-    "kube-dns-service-recreated": {"dns-cache-on-each-node"},
-    "kubeadm-kube-dns-service-recreated": {"dns-cache-on-each-node"},
-    # A filter could drop the tunnel's test connection, so the repair then ends with a DNS query.
-    "kubeadm-flannel-mac-changed": {n for n in additions() if n.startswith(("iptables-", "nft-"))},
-    # Its only finding is that the API server's manifest was saved without any difference.
-    "repaired/api-back-for-seconds": {
-        name
-        for name, addition in additions().items()
-        if any(change.component == "kube-apiserver" for change in addition.changes)
-    },
-}
 FLAGS = [c for addition in additions().values() for c in addition.changes if isinstance(c, Flags)]
 # A script that rewrites a list or a whole manifest repeats these, in order to keep them.
 KEPT = [
@@ -42,16 +29,37 @@ KEPT = [
 ]
 
 
-def choices(name):
+def choices(name, names):
     """Return the additions to try on a recording, by the seed of their ages and nodes."""
-    names = [addition for addition in additions() if addition not in INCOMPATIBLE.get(name, ())]
     rounds = os.environ.get("LABTOOL_TEST_ADDITIONS", "1")
     if rounds == "each":
         return {f"{name} {addition}": [addition] for addition in names}
-    if rounds == "all":
-        return {name: names}
-    seeds = (f"{name} {number}" for number in range(int(rounds)))
-    return {seed: random.Random(seed).sample(names, 5) for seed in seeds}  # noqa: S311
+    return {f"{name} {number}": names for number in range(int(rounds))}
+
+
+def takes_part(addition, cause):
+    """Return whether an addition would change the accident itself.
+
+    It does if it edits a file whose former content is lost, or replaces a value that the failed
+    flow needs, such as the address of the DNS Service.
+    """
+    return any(
+        (finding.file == path and finding.id in {"file-missing", "file-modified"})
+        or finding.expected in pattern.replace(r"\n", " ").replace("\\", "").split()
+        for finding in cause.findings
+        for path, pattern in addition.files()
+    )
+
+
+def is_rival(addition, cause, unread):
+    """Return whether no evidence tells an addition from the suspects of an unexplained failure.
+
+    That is so if it edits the failed component's own settings, or one of the `unread` ConfigMaps,
+    of which an older recording knows only that they changed.
+    """
+    paths = [path for path, _ in addition.files()]
+    is_alike = any(cause.component in path or f"configmap/{path}" in unread for path in paths)
+    return is_alike and not is_explained(cause)
 
 
 def causes_with(original, names=(), seed=None):
@@ -85,15 +93,49 @@ def is_explained(cause):
 def test_additions_change_neither_the_cause_nor_the_plan(name):
     recording = aged(Recording.load(DIRECTORY / f"{name}{SUFFIX}"))
     expected = causes_with(recording)
-    for seed, names in choices(name).items():
+
+    def selected(rule):
+        return [
+            n for n, addition in additions().items() if any(rule(addition, c) for c in expected)
+        ]
+
+    objects = (recording.observation["api"] or {}).get("objects") or ()
+    unread = {obj["name"] for obj in objects if "data" not in obj}
+    involved = selected(takes_part)
+    rivals = [
+        addition
+        for addition in selected(partial(is_rival, unread=unread))
+        if addition not in involved
+    ]
+    harmless = [addition for addition in additions() if addition not in {*involved, *rivals}]
+    for seed, names in choices(name, harmless).items():
         causes = causes_with(recording, names, seed)
-        assert [*map(plan, causes)] == [*map(plan, expected)], names
-        for cause, original in zip(causes, expected, strict=True):
-            if is_explained(original):
-                assert statement(cause) == statement(original), names
-            else:  # nothing tells two unexplained changes apart, so either may be a suspect
-                assert not is_explained(cause), names
-                assert (cause.component, cause.nodes) == (original.component, original.nodes), names
+        assert [*map(statement, causes)] == [*map(statement, expected)], seed
+        assert [*map(plan, causes)] == [*map(plan, expected)], seed
+    # A rival may be a suspect too, but never gets a command.
+    for seed, names in choices(name, rivals).items() if rivals else ():
+        for cause, original in zip(causes_with(recording, names, seed), expected, strict=True):
+            assert (cause.component, cause.nodes) == (original.component, original.nodes), seed
+            assert (plan(cause), is_explained(cause)) == (plan(original), is_explained(original))
+
+
+@pytest.mark.parametrize(
+    ("rule", "may_drop_test"),
+    [
+        ("-A INPUT -p tcp -m tcp --dport 22 -j DROP", False),
+        ("-P FORWARD DROP", False),
+        ("-A INPUT -p tcp -m tcp --dport 10250 -j DROP", True),
+        ("-A INPUT -m set --match-set banned src -j DROP", True),
+        ("-A INPUT -i flannel+ -j DROP", True),
+        ("-P INPUT DROP", True),
+    ],
+)
+def test_tunnel_fails_only_if_no_rule_may_have_dropped_its_test(rule, may_drop_test):
+    recording = Recording.load(DIRECTORY / f"kubeadm-flannel-mac-changed{SUFFIX}")
+    for facts in recording.observation["nodes"].values():
+        facts["firewall"] = [{"rule": f"iptables {rule}", "packets": 7}]
+    observation = Observation.from_dict(recording.observation)
+    assert any(failed_tunnels(observation, "m1")) != may_drop_test
 
 
 @pytest.mark.parametrize(("accepted", "is_cause"), [("172.16.0.0/12", False), ("10.0.0.0/8", True)])
