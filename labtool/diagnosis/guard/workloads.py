@@ -14,17 +14,15 @@ from labtool.diagnosis.plans.effects import Effect, Proposal, Target, Verb
 
 _POD = r"\w+:spec\.((jobTemplate\.spec\.)?template\.spec\.)?"
 _CONTAINER = rf"{_POD}(initC|c)ontainers\.\*\."
-# On a cluster with real clients, only these fields change, and only to a value that is proven.
-_SAFE = re.compile(
-    rf"""{_CONTAINER}resources\..+
-    | ({_POD}volumes|{_CONTAINER}env(From)?)\..+\.configMap\w*\.(name|(items\.\*\.)?key)
-    | service:spec\.ports\.\*\.targetPort
-    | ingress:.+\.service\.port | httproute:spec\.rules\.\*\.backendRefs\.\*\.port""",
-    re.VERBOSE,
-)
 _EXPOSES = "it can expose the application to other clients"
-# These are safe only on a lab, on which no real client depends. Each has its risk elsewhere.
+# The fields that may change on a lab, on which no real client depends, and their risk elsewhere.
 _ONLY_ON_LABS = {
+    rf"{_CONTAINER}resources\..+": "it starts pods with an amount that labtool has inferred",
+    rf"({_POD}volumes|{_CONTAINER}env(From)?)\..+\.configMap\w*\.(name|(items\.\*\.)?key)": (
+        "it starts pods with settings that may be meant for others"
+    ),
+    r"service:spec\.ports\.\*\.targetPort": "that port may bypass a proxy, authentication or TLS",
+    r"ingress:.+\.service\.port|httproute:spec\.rules\.\*\.backendRefs\.\*\.port": _EXPOSES,
     rf"{_CONTAINER}imagePullPolicy": (
         "the node's copy can be outdated, and the registry no longer authorizes its use"
     ),
@@ -62,13 +60,11 @@ def _subject(effect: Effect) -> str:
     return f"{effect.name.partition('/')[0]}:{effect.field}"
 
 
-def grants_nothing(proposal: Proposal, situation: Situation) -> Iterator[str]:
-    """Grant no access except to DNS, and send real clients to nothing new."""
+def grants_nothing(proposal: Proposal, _situation: Situation) -> Iterator[str]:
+    """Grant no access except to DNS."""
     for effect in proposal.effects:
         if _ACCESS.fullmatch(_subject(effect)) and not _adds_dns_rule(effect):
             yield "it grants access"
-        if effect.to and not situation.is_lab:
-            yield _EXPOSES
 
 
 def _adds_dns_rule(effect: Effect) -> bool:
@@ -90,13 +86,11 @@ def keeps_pods(proposal: Proposal, situation: Situation) -> Iterator[str]:
 
 
 def has_known_effects(proposal: Proposal, situation: Situation) -> Iterator[str]:
-    """Allow only changes of the fields that are known to be safe, to a value that is proven."""
+    """Allow only changes of known fields, and only on a lab: no object proves what was meant."""
     for effect in (effect for effect in proposal.effects if effect.target is not Target.PODS):
         subject = _subject(effect)
         risks = [risk for pattern, risk in _ONLY_ON_LABS.items() if re.fullmatch(pattern, subject)]
-        if effect.target is not Target.OBJECT or not (risks or _SAFE.fullmatch(subject)):
+        if effect.target is not Target.OBJECT or not risks:
             yield f"labtool cannot tell whether it is safe to {effect.verb} {effect.name}"
         if not situation.is_lab:
             yield from risks
-    if not (proposal.is_proven or situation.is_lab):
-        yield "the objects do not prove that the new value is the intended one"

@@ -103,7 +103,4 @@ Action = Patch | Delete | ScaleUp | Uncordon | RecordCapacity | InstallAddOn
 
 def _effect(verb: Verb, obj: Json, field: str = "", before: str = "", after: str = "") -> Effect:
     name = "/".join(filter(None, (obj["kind"].lower(), namespace_of(obj), name_of(obj))))
-    spec = obj.get("spec", {})
-    is_external = spec.get("type") in {"NodePort", "LoadBalancer"} or spec.get("externalIPs")
-    clients = "external clients" if is_external else ""
-    return Effect(verb, Target.OBJECT, name, "", field, before, after, clients)
+    return Effect(verb, Target.OBJECT, name, "", field, before, after)

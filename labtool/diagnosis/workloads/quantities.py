@@ -56,8 +56,8 @@ class _Quantity:
 
     @property
     def correction(self) -> Edit:
-        """The edit that corrects its unit. A bare number does not state which one is meant."""
-        return Edit(self.path, self.intended, is_guess=not self.text.endswith(("m", "M", "Mi")))
+        """The edit that corrects its unit."""
+        return Edit(self.path, self.intended)
 
     def __str__(self) -> str:
         unit = "cores" if self.resource == "cpu" else "bytes"

@@ -108,17 +108,13 @@ def _corrections(facts: ObjectFacts, pod: Json, item: _Reference, obj: Json) -> 
         if not name:
             return []
         obj = facts.get(plural, namespace, name)
-        edits = [_respelling(use.name_path, item.name, name) for use in uses]
+        edits = [Edit(use.name_path, name) for use in uses]
     existing = set(obj.get("keys", ()))
     unused = existing - set(keys.values())
     for path, key in keys.items():
         if key not in existing:
-            edits.append(_respelling(path, key, spelling.intended(key, unused)))
+            edits.append(Edit(path, spelling.intended(key, unused)))
     return edits if all(edit.value for edit in edits) else []
-
-
-def _respelling(path: FieldPath, wrong: str, right: str | None) -> Edit:
-    return Edit(path, right, is_guess=not spelling.is_same_name(wrong, right or ""))
 
 
 def _references(spec: Json) -> Iterator[_Reference]:

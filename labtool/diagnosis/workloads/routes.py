@@ -40,7 +40,7 @@ def links(facts: ObjectFacts, route: Json) -> Links:
 def _backends(facts: ObjectFacts, route: Json, client: Json | None) -> Links:
     for rule in route["spec"]["rules"]:
         for backend in rule.get("backendRefs", ()):
-            if backend["kind"] == "Service" and backend["weight"]:
+            if backend["kind"] == "Service" and not backend.get("group") and backend["weight"]:
                 yield from services.reference_links(facts, route, backend, client)
 
 

@@ -4,12 +4,16 @@ from __future__ import annotations
 
 from labtool.clients.nodes.services import API
 from labtool.diagnosis import guard
+from labtool.diagnosis.guard import recoveries
 from labtool.diagnosis.guard.situation import Situation
-from labtool.diagnosis.plans.effects import Proposal, Purpose
+from labtool.diagnosis.plans.effects import Effect, Proposal, Purpose, Target, Verb
 from labtool.errors import LabtoolError
-from labtool.etcd.runbook import findings
+from labtool.etcd import known_bugs
+from labtool.etcd.runbook import findings, renewal
 from labtool.etcd.runbook.decision import Decision
 from labtool.etcd.runbook.model import Procedure
+from labtool.etcd.runbook.survey import Member
+from labtool.etcd.upgrade_path import minor
 
 
 def require(decision: Decision, procedure: Procedure) -> None:
@@ -20,19 +24,37 @@ def require(decision: Decision, procedure: Procedure) -> None:
     """
     stages = (*procedure.stages, *procedure.way_back)
     effects = [effect for stage in stages if stage.commands for effect in stage.effects]
-    if reason := guard.objection(Proposal(effects, Purpose.REQUESTED), _situation(decision)):
+    proposal = Proposal([*_versions(decision), *effects], Purpose.REQUESTED)
+    situation = _situation(decision)
+    reasons = (reason for rule in recoveries.RULES for reason in rule(proposal, situation))
+    if reason := guard.objection(proposal, situation) or next(reasons, ""):
         raise LabtoolError(
             f"labtool prints no runbook, because {reason}",
             cause=f"The rejected plan: {findings.summary(decision)}",
-            next_step="take a snapshot, and decide whether to accept that. To avoid an outage, "
-            "start or add members until etcd tolerates a failure, and run this command again",
+            next_step="take a snapshot, and run this command again once all members have one "
+            "minor version, and there are enough of them for etcd to tolerate a failure",
         )
+
+
+def _versions(decision: Decision) -> list[Effect]:
+    """Declare the minor version that each member starts with."""
+    return [
+        Effect(Verb.READ, Target.ETCD_MEMBER, member.name, member.name, "version", minor(release))
+        for member in decision.members
+        if (release := known_bugs.release(member.version))
+    ]
+
+
+def _may_vote(member: Member) -> bool:
+    """A member that rejects etcdctl is not down, unless its peers have to reject it."""
+    is_hidden = bool(member.outputs.get("rejection"))
+    return member.has_quorum or (is_hidden and not renewal.has_expired_for_peers(member.node))
 
 
 def _situation(decision: Decision) -> Situation:
     """Describe the cluster that continues. Other members may form a quorum of their own."""
     first = decision.first
-    serving = [m for m in decision.members if m.has_quorum and m.shares_history(first)]
+    serving = [m for m in decision.members if _may_vote(m) and m.shares_history(first)]
     witness = serving[0] if serving else first
     voters = (entry for entry in witness.listed.values() if not entry.learner)
     return Situation(

@@ -11,7 +11,7 @@ from labtool.clients.nodes.services import API
 from labtool.console import escaped, shell_word
 from labtool.errors import LabtoolError, UsageError
 from labtool.etcd import known_bugs
-from labtool.etcd.runbook import choices, renewal
+from labtool.etcd.runbook import choices, renewal, ties
 from labtool.etcd.runbook.choices import Backup, Source
 from labtool.etcd.runbook.nodes import Node
 from labtool.etcd.runbook.survey import Member, Survey
@@ -109,6 +109,7 @@ def decide(nodes: Sequence[Node], absent: Sequence[Absent], request: Request) ->
     survey = Survey(request.work_dir)
     members = survey.members(nodes)
     _check_request(members, absent, request)
+    ties.require_one_cluster(members, nodes)
     decision = Decision(Action.ADVANCE, request, nodes, members, absent)
     # Expired certificates hide the state of the data, and would also stop a restored cluster.
     if renewal.expired(nodes):

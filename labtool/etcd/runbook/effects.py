@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from dataclasses import replace
 
 from labtool.clients.nodes.services import API, ETCD
 from labtool.diagnosis.plans.effects import Effect, Target, Verb
@@ -21,13 +22,28 @@ def on_members(verb: Verb, names: Iterable[str]) -> list[Effect]:
     return [Effect(verb, Target.ETCD_MEMBER, name, name) for name in names]
 
 
+def defragment(nodes: Iterable[Node]) -> list[Effect]:
+    return [replace(effect, field="defragment") for effect in on_data(Verb.CHANGE, nodes)]
+
+
+def setting(node: Node, flag: str, before: str, after: str) -> Effect:
+    file = node.etcd.manifest or node.etcd.name
+    return Effect(Verb.CHANGE, Target.FILE, file, node.name, flag, before, after)
+
+
+def stop_forcing(nodes: Iterable[Node]) -> list[Effect]:
+    flag = "force-new-cluster"
+    return [setting(node, flag, "true", "false") for node in nodes if node.etcd.is_enabled(flag)]
+
+
 def stop_and_preserve(nodes: Iterable[Node]) -> list[Effect]:
     return [effect for node in nodes for effect in _stop_and_preserve(node)]
 
 
 def _stop_and_preserve(node: Node) -> list[Effect]:
     clients = on_components(Verb.STOP, API, [node] if node.is_stacked else [])
-    return [*clients, *on_components(Verb.STOP, ETCD, [node]), *on_data(Verb.CREATE, [node])]
+    stop = on_components(Verb.STOP, ETCD, [node])
+    return [*clients, *stop, *on_data(Verb.CREATE, [node]), *stop_forcing([node])]
 
 
 def restart(nodes: Iterable[Node]) -> list[Effect]:
@@ -37,6 +53,7 @@ def restart(nodes: Iterable[Node]) -> list[Effect]:
         for node in nodes
         for effect in (
             *on_data(Verb.CREATE, [node]),
+            *stop_forcing([node]),
             *on_components(Verb.RESTART, ETCD, [node]),
             *on_components(Verb.RESTART, API, [node] if node.is_stacked else []),
         )

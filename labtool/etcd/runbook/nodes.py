@@ -75,6 +75,27 @@ class Node:
         return [path for path in dict.fromkeys(paths) if path]
 
     @property
+    def other_authority_files(self) -> list[str]:
+        """The files with CAs that are trusted for anything else than the main etcd."""
+        services = (*self.running(*CONTROL_PLANE), *self.other_members)
+        return [
+            path
+            for service in services
+            for flag in service.flags
+            if flag.endswith(("ca-file", "certificate-authority", "signing-cert-file"))
+            and (path := service.path(flag))
+        ]
+
+    @property
+    def peer_certificates(self) -> list[str]:
+        """The certificate files with which its member identifies itself to the others."""
+        return [self.etcd.path(flag) for flag in ("peer-cert-file", "peer-client-cert-file")]
+
+    def uses(self, component: str, paths: Sequence[str]) -> bool:
+        """Return whether a component's flags name one of these files."""
+        return any(s.path(flag) in paths for s in self.running(component) for flag in s.flags)
+
+    @property
     def key_pairs(self) -> dict[str, str]:
         """The key file of each certificate that etcd may use or accept. Clients come first."""
         pairs = [(api.path("etcd-certfile"), api.path("etcd-keyfile")) for api in self.running(API)]
@@ -122,7 +143,8 @@ def with_main_member(node: Node, api_servers: Sequence[Mapping[str, str]]) -> No
     node = replace(node, services=(*members, *node.running(*CONTROL_PLANE)), other_members=others)
     if members:
         _require_storage(node)
-    files = call(node.python, etcd_services.credentials, [*node.key_pairs], node.authority_files)
+    paths = [*node.key_pairs, *node.other_authority_files]
+    files = call(node.python, etcd_services.credentials, paths, node.authority_files)
     return replace(
         node,
         certificates={path: parse_certificates(pem) for path, pem in files["certificates"].items()},

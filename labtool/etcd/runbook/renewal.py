@@ -61,6 +61,11 @@ class Issuer:
     def has_expired(self) -> bool:
         return _has_expired(self.certificate, self.node)
 
+    @property
+    def is_renewed(self) -> bool:
+        """Whether the CA files change."""
+        return self.has_expired or not self.key
+
     def files(self, node: Node) -> dict[str, int]:
         """Return the files in which a node trusts this CA, and its position in each."""
         return _positions(self.certificate, node)
@@ -79,7 +84,7 @@ def expired(nodes: Sequence[Node]) -> list[Issuer]:
     """Return the CAs that have expired, or whose certificates have.
 
     Raises:
-        LabtoolError: the clocks differ, or the issuer of an expired certificate is unknown.
+        LabtoolError: the clocks differ, an issuer is unknown, or its files must not change.
     """
     issuers: dict[x509.Certificate, Issuer] = {}
     for node in nodes:
@@ -99,7 +104,41 @@ def expired(nodes: Sequence[Node]) -> list[Issuer]:
             issuer = issuers.setdefault(authority, _issuer(authority, nodes))
             if _has_expired(leaf, node):
                 issuer.leaves.append((node, path))
+    for issuer in (issuer for issuer in issuers.values() if issuer.is_renewed):
+        _require_only_authority(issuer, nodes)
     return list(issuers.values())
+
+
+def has_expired_for_peers(node: Node) -> bool:
+    """Return whether a member's peer certificate, or the CA that signed it, has expired."""
+    trusted = [ca for path in node.authority_files for ca in node.certificates[path]]
+    chains = filter(None, map(node.certificates.get, node.peer_certificates))
+    items = (item for chain in chains for item in (chain[0], rules.issuer(chain, trusted)))
+    return any(_has_expired(item, node) for item in items if item)
+
+
+def _require_only_authority(issuer: Issuer, nodes: Sequence[Node]) -> None:
+    """Renew or replace a CA only if it is etcd's alone, and no other is taking its place."""
+    problem = "has expired" if issuer.key else "has no key on any node"
+    paths = {path for node in nodes for path in issuer.files(node)}
+    key = issuer.certificate.public_key()
+    for node in nodes:
+        for path in node.other_authority_files:
+            if issuer.certificate in node.certificates.get(path, ()):
+                raise LabtoolError(
+                    f"etcd's CA {problem}, and is trusted for more than etcd",
+                    cause=f"{node.name}: another setting names {path}, which contains that CA",
+                    next_step="decide how to renew it for all of its users, or put its key next "
+                    "to it as ca.key; then run this command again",
+                )
+        for path in sorted(paths):
+            if any(ca.public_key() != key for ca in node.certificates.get(path, ())):
+                raise LabtoolError(
+                    f"etcd's CA {problem}, and a rotation of that CA may be in progress",
+                    cause=f"{node.name}: {path} contains another CA",
+                    next_step="decide which CA to keep, issue the expired certificates with it, "
+                    "and run this command again",
+                )
 
 
 def _require_same_time(nodes: Sequence[Node]) -> None:
@@ -151,16 +190,16 @@ class _Commands:
         self.files: dict[str, list[str]] = defaultdict(list)
         self.new_keys: list[Effect] = []
         self.sent: list[Effect] = []
+        self.from_new_ca: set[tuple[str, str]] = set()
 
     def add(self, issuer: Issuer, name: str) -> None:
         """Renew a CA if necessary, and then its certificates."""
         old, new = f"old-{name}.crt", f"{name}.crt"
-        is_renewed = issuer.has_expired or not issuer.key
         path = next(iter(issuer.files(issuer.node)))
         runbook = posixpath.basename(self._directory)
         key = issuer.key or f"{posixpath.dirname(path)}/{name}-{runbook}.key"
         self._extract(issuer, issuer.node, old)
-        if is_renewed:
+        if issuer.is_renewed:
             step = "renew_authority" if issuer.key else "create_authority"
             renewal = shell.step(step, old=old, new=new, key=key)
             self.issue[issuer.node.name].append(renewal)
@@ -168,10 +207,10 @@ class _Commands:
         if not issuer.key:
             self.new_keys.append(Effect(Verb.CREATE, Target.CREDENTIAL, key, issuer.node.name))
         for node, leaf in self._leaves(issuer):
-            own_key = "" if is_renewed else _key_file(issuer.certificate, node)
+            own_key = "" if issuer.is_renewed else _key_file(issuer.certificate, node)
             certificate = node.certificates[leaf][0]
             days = str(rules.lifetime(certificate).days or LEAF_LIFE.days)
-            authority = (new if is_renewed else old, own_key or key)
+            authority = (new if issuer.is_renewed else old, own_key or key)
             sign = ("sign", *authority, days, *_extensions(certificate))
             result = f"{len(self.files[node.name]) + 1}-{posixpath.basename(leaf)}"
             if own_key:
@@ -182,6 +221,8 @@ class _Commands:
                 (node, ("receive", result)),
             )
             self._install(node, leaf, result, 1)
+            if not issuer.key:
+                self.from_new_ca.add((node.name, leaf))
 
     def _leaves(self, issuer: Issuer) -> list[tuple[Node, str]]:
         if issuer.key or not issuer.has_expired:
@@ -252,8 +293,26 @@ def procedure(nodes: Sequence[Node], directory: str) -> Procedure:
     changed = [node for node in nodes if node.name in commands.install]
     changed.sort(key=lambda node: node.name not in broken)  # the others may be the quorum
     members = [node for node in nodes if node.running(ETCD)]
-    restarted = [node for node in changed if node.running(ETCD)]
-    clients = [node for node in changed if node.running(API)]
+    restarted = [node for node in changed if node.uses(ETCD, commands.files[node.name])]
+    clients = [
+        node
+        for node in changed
+        if node.uses(API, commands.files[node.name]) or (node in restarted and node.running(API))
+    ]
+    # Its peers load a new CA only when they restart, so such a member does not vote until then.
+    rejected = {
+        node.name
+        for node in restarted
+        if len(members) > 1
+        and any((node.name, path) in commands.from_new_ca for path in node.peer_certificates)
+    }
+    restarts = [
+        effect
+        for node in restarted
+        for effect in (effects.stop_and_preserve if node.name in rejected else effects.restart)(
+            [node]
+        )
+    ]
     edits = [
         Effect(Verb.REPLACE, Target.FILE, path, node.name)
         for node in changed
@@ -279,7 +338,7 @@ def procedure(nodes: Sequence[Node], directory: str) -> Procedure:
             "Preserve the data, and restart etcd",
             "Each member keeps its data.",
             {node.name: _restart(node) for node in restarted},
-            effects.restart(restarted),
+            restarts,
         ),
         Stage(
             "Check etcd",
@@ -298,8 +357,11 @@ def procedure(nodes: Sequence[Node], directory: str) -> Procedure:
         ),
     ]
     undo = {node.name: _undo(node, commands.files[node.name]) for node in changed}
+    for node in (node for node in changed if node not in (*restarted, *clients)):
+        undo[node.name] = shell.step("put_back_files", files=commands.files[node.name])
     undone = [
         *edits,
+        *effects.stop_forcing(restarted),
         *effects.on_components(Verb.START, ETCD, (n for n in restarted if not n.etcd.is_stopped)),
         *effects.on_components(Verb.START, API, clients),
     ]

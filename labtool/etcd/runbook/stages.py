@@ -74,6 +74,15 @@ def _stop(decision: Decision, member: Member) -> str:
     return shell.step(*steps)
 
 
+def _quotas(decision: Decision, members: Iterable[Member]) -> list[Effect]:
+    """Return the effects of the quotas that `_stop` raises."""
+    return [
+        effects.setting(member.node, "quota-backend-bytes", str(member.node.etcd.quota), str(quota))
+        for member in members
+        if (quota := raised_quota(decision, member))
+    ]
+
+
 def _stop_to_replace(decision: Decision, member: Member) -> str:
     """Return the commands that stop a member. Only the quorum of a separate cluster may be lost."""
     check = [shell.step("keep_quorum")] if member.shares_history(decision.first) else []
@@ -115,7 +124,7 @@ def _free_space(decision: Decision, members: Sequence[Member]) -> list[Stage]:
             "Defragment",
             "One node at a time, because each member pauses meanwhile.",
             on_each(_nodes(members), "defragment"),
-            effects.on_data(Verb.CHANGE, _nodes(members)),
+            effects.defragment(_nodes(members)),
         ),
     ]
 
@@ -155,7 +164,7 @@ def _start_as_before(members: Iterable[Member], clients: Iterable[Node]) -> list
             "Start etcd as before",
             "A member that failed before fails again.",
             {node.name: start_member_as_before(node) for node in running},
-            effects.on_components(Verb.START, ETCD, running),
+            [*effects.stop_forcing(running), *effects.on_components(Verb.START, ETCD, running)],
         ),
         Stage(
             "Start the control plane as before",
@@ -190,7 +199,7 @@ def _repair(decision: Decision) -> Procedure:
         "Stop the members to replace, and preserve their data",
         "The other members keep theirs.",
         {member.name: _stop_to_replace(decision, member) for member in replaced},
-        effects.stop_and_preserve(_nodes(replaced)),
+        [*effects.stop_and_preserve(_nodes(replaced)), *_quotas(decision, replaced)],
     )
     # A member to replace stops first, so that no other copies its data, unless it has to vote.
     are_needed = _quorum_needs(replaced, decision)
@@ -199,16 +208,16 @@ def _repair(decision: Decision) -> Procedure:
         "Preserve the data, and restart etcd",
         "A member waits for the others, so a later stage checks the quorum.",
         {member.name: _restart(decision, member, is_rolling=False) + wait for member in down},
-        effects.restart(_nodes(down)),
+        [*_quotas(decision, down), *effects.restart(_nodes(down))],
     )
     corrections = [
         Stage(
             "Correct etcd's settings",
             "One node at a time, because each member restarts.",
             {member.name: _restart(decision, member, is_rolling=True) for member in rolling},
-            effects.restart(_nodes(rolling)),
+            [*_quotas(decision, rolling), *effects.restart(_nodes(rolling))],
         ),
-        *_free_space(decision, decision.members if rolling else kept),
+        *_free_space(decision, decision.members),
         _disarm(decision),
     ]
     join = _join(replaced, first, first.id)
@@ -227,8 +236,8 @@ def _repair(decision: Decision) -> Procedure:
             on_each(_nodes(decision.promoted), "promote", cluster_endpoint=endpoint),
             effects.on_members(Verb.CREATE, (member.name for member in decision.promoted)),
         ),
-        # A rolling restart needs the votes of the new members.
-        *([join, *corrections] if rolling else [*corrections, join]),
+        # A rolling restart or defragmentation needs the votes of the new members.
+        *([join, *corrections] if rolling or decision.quota else [*corrections, join]),
         _check(decision),
         Stage(
             "Restart the control plane",
@@ -354,7 +363,10 @@ def _rebuild(decision: Decision, directory: str) -> Procedure:
         "Stop etcd, and preserve every data directory",
         "Each copy is compared with its original.",
         {member.name: _stop(decision, member) for member in (*others, first)},
-        effects.stop_and_preserve(_nodes([*others, first])),
+        [
+            *effects.stop_and_preserve(_nodes([*others, first])),
+            *_quotas(decision, decision.members),
+        ],
     )
     etcd_address = "".join(shell.addresses([first.node.etcd.endpoint]))
     stages = [
@@ -391,7 +403,7 @@ def _rebuild(decision: Decision, directory: str) -> Procedure:
             "Stop etcd",
             "A member that responds first saves a snapshot.",
             {node.name: _stop_to_go_back(node) for node in nodes},
-            effects.on_components(Verb.STOP, ETCD, nodes),
+            [*effects.on_components(Verb.STOP, ETCD, nodes), *effects.stop_forcing(nodes)],
         ),
         Stage(
             "Put the preserved data back",

@@ -151,31 +151,40 @@ def test_risky_fix_has_a_command_only_on_a_lab(replay, name, changes):
     assert "your decision" in link.fix
 
 
-def test_own_cluster_gets_commands_only_for_proven_fixes(recording):
-    with_command = {
-        name
-        for name, case in CASES.items()
-        for lab in [recording[name]["lab"] | {"is_lab": False}]
-        for link in chain.diagnose(case.parsed, recording[name] | {"lab": lab})
-        if link.fix_commands
-    }
-    quantities = {"milli", "cores", "disk", "limit-range"}
-    assert with_command == {*quantities, "key", "port-name", "backend-port", "route"}
+@pytest.mark.parametrize("name", CASES)
+def test_own_cluster_gets_the_likely_value_but_no_command(recording, name):
+    data = recording[name] | {"lab": recording[name]["lab"] | {"is_lab": False}}
+    links = chain.diagnose(CASES[name].parsed, data)
+    assert any(CASES[name].text in f"{link.summary} {link.fix}" for link in links)
+    assert not any(link.fix_commands for link in links)
 
 
-def test_edit_is_a_guess_unless_its_planner_proves_it():
-    service = {"kind": "Service", "metadata": {"name": "a"}, "spec": {"ports": [{"targetPort": 1}]}}
-    edit = patches.Edit(("spec", "ports", 0, "targetPort"), 2)
-    assert not patches.patch(ObjectFacts({"lab": {"is_lab": False}}), service, [edit]).commands
+def test_open_port_is_named_with_the_risk_of_using_it(replay):
+    link = replay("target", is_lab=False, Pod=declares(**HTTP))
+    assert "from 80 to 8080 (no command: that port may bypass a proxy" in link.fix
 
 
-def test_declared_port_is_proven_only_if_every_selected_pod_was_tested(recording, replay):
-    assert replay("target", is_lab=False, Pod=declares(**HTTP)).fix_commands
-    query = next(query for query in recording["target"] if query.endswith("matching app=web"))
-    starting = pod_with_port("starting", "Pending")
-    extra = {query: [*recording["target"][query], starting]}
-    link = replay("target", is_lab=False, extra=extra, Pod=declares(**HTTP))
-    assert "from 80 to 8080 (no command" in link.fix
+def test_template_that_refers_to_another_object_is_not_changed(replay):
+    def use_other_config_map(owner):
+        ((_, reference),) = patches.find(
+            owner, "spec.template.spec.containers.*.env.*.valueFrom.configMapKeyRef"
+        )
+        reference["name"] = "settings-v2"
+
+    link = replay("key", Deployment=use_other_config_map)
+    assert not link.fix_commands
+    assert "the template of deployment/web differs" in link.fix
+
+
+@pytest.mark.parametrize("other", [{"kind": "ServiceImport"}, {"group": "serving.knative.dev"}])
+def test_backend_of_another_kind_is_not_changed(replay, other):
+    def add_backend(route):
+        backends = route["spec"]["rules"][0]["backendRefs"]
+        backends.insert(0, backends[0] | other)
+
+    (line,) = replay("route", HTTPRoute=add_backend).fix_commands
+    assert "/backendRefs/1/port" in line
+    assert "/backendRefs/0/" not in line
 
 
 @pytest.mark.parametrize(
@@ -201,13 +210,6 @@ def test_pod_of_an_earlier_revision_counts_although_the_status_has_no_ready_pod(
     link = follow(chain._links(ObjectFacts(data, reader), CASES["key"].parsed))[-1]
     assert not link.fix_commands
     assert reason in link.fix
-
-
-@pytest.mark.parametrize("field", ["uid", "resourceVersion"])
-@pytest.mark.parametrize("name", ["milli", "key", "port-name", "route"])
-def test_patch_for_the_current_context_tests_the_object(replay, name, field):
-    (line,) = replay(name, is_lab=False).fix_commands
-    assert f'"op":"test","path":"/metadata/{field}"' in line
 
 
 def test_reference_that_is_a_field_selector_names_no_object():
@@ -262,13 +264,13 @@ def test_any_name_and_value_reach_kubectl_unchanged():
     texts = ["".join(generator.choices("aя '\"\\$`();!{}-\n\x1b\x7f", k=6)) for _ in range(200)]
     lines = []
     for text in texts:
-        obj = {"kind": "Service", "metadata": {"name": text, "uid": "1", "resourceVersion": "1"}}
-        lines += shell.lines([Patch(obj, [Change(("spec", "selector"), text, "b")])], "")
+        obj = {"kind": "Service", "metadata": {"name": text}}
+        lines += shell.lines([Patch(obj, [Change(("spec", "selector"), text, "b")])], "a")
     assert all(map(str.isprintable, lines))
-    script = "\n".join([r"""kubectl() { printf '%s\0' "$2" "$5"; }""", *lines])
+    script = "\n".join([r"""labtool() { printf '%s\0' "$5" "$8"; }""", *lines])
     output = subprocess.check_output(["bash"], input=script, encoding="utf-8").split("\0")[:-1]
     assert output[::2] == [f"service/{text}" for text in texts]
-    assert [json.loads(patch)[2]["value"] for patch in output[1::2]] == texts
+    assert [json.loads(patch)[0]["value"] for patch in output[1::2]] == texts
 
 
 @pytest.mark.parametrize(
@@ -326,11 +328,6 @@ def test_slip_is_a_misspelling(pair):
 )
 def test_deliberate_difference_is_no_misspelling(pair):
     assert not spelling.is_misspelling(*pair.split())
-
-
-@pytest.mark.parametrize("pair", ["contact contract", "user users", "trial trail", "v1.12 v11.2"])
-def test_similar_word_is_not_the_same_name(pair):
-    assert not spelling.is_same_name(*pair.split())
 
 
 def pod_with_port(name, phase="Running", **port):

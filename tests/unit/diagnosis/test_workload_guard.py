@@ -12,9 +12,9 @@ POD = "spec.template.spec"
 CONTAINER = f"{POD}.containers.*"
 
 
-def objection(kind, field, after="", *, is_lab=False, is_proven=True):
+def objection(kind, field, after="", *, is_lab=False):
     effect = Effect(Verb.CHANGE, Target.OBJECT, f"{kind}/shop/web", field=field, after=after)
-    proposal = Proposal([effect], Purpose.WORKLOAD, is_proven=is_proven)
+    proposal = Proposal([effect], Purpose.WORKLOAD)
     return guard.objection(proposal, Situation(is_lab=is_lab))
 
 
@@ -46,16 +46,6 @@ def test_access_and_unknown_fields_are_rejected_even_on_a_lab(kind, field, reaso
         ("deployment", f"{CONTAINER}.env.*.valueFrom.configMapKeyRef.key"),
         ("cronjob", f"spec.jobTemplate.{CONTAINER}.resources.limits.memory"),
         ("ingress", "spec.defaultBackend.service.port"),
-    ],
-)
-def test_corrected_reference_or_quantity_is_accepted_if_it_is_proven(kind, field):
-    assert objection(kind, field) == ""
-    assert "do not prove" in objection(kind, field, is_proven=False)
-
-
-@pytest.mark.parametrize(
-    ("kind", "field"),
-    [
         ("deployment", f"{CONTAINER}.env.*.valueFrom.secretKeyRef.key"),
         ("deployment", f"{POD}.volumes.*.secret.items.*.key"),
         ("deployment", f"{CONTAINER}.readinessProbe.httpGet.scheme"),
@@ -65,7 +55,7 @@ def test_corrected_reference_or_quantity_is_accepted_if_it_is_proven(kind, field
         ("httproute", "spec.parentRefs.*.name"),
     ],
 )
-def test_risky_field_changes_only_on_a_lab_even_if_it_is_proven(kind, field):
+def test_risky_field_changes_only_on_a_lab(kind, field):
     assert objection(kind, field, is_lab=True) == ""
     assert objection(kind, field)
 

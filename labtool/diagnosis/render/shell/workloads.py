@@ -1,6 +1,6 @@
 """The commands of the actions on the user's own objects, which run on the user's computer.
 
-`lab` is the name of a lab, or "" for the cluster of kubectl's current context.
+`lab` is the name of a lab, because the guard accepts no fix on another cluster.
 """
 
 from __future__ import annotations
@@ -33,11 +33,7 @@ def _commands(action: actions.Action, lab: str) -> Iterator[str]:
         case actions.Recreate():
             yield _recreate(action, lab)
         case actions.Patch(obj):
-            # The context can be another cluster with the same names, and a controller's pods can
-            # have started to work since the diagnosis.
-            identity = () if lab else ("uid", "resourceVersion")
-            tests = {f"/metadata/{field}": obj["metadata"][field] for field in identity}
-            yield _kubectl(lab, obj, "patch", _qualified(obj), *_json_patch(action, tests))
+            yield _kubectl(lab, obj, "patch", _qualified(obj), *_json_patch(action, {}))
         case actions.Delete(obj):
             yield _kubectl(lab, obj, "delete", *_selection(obj))
         case actions.ScaleUp(obj):
@@ -56,9 +52,8 @@ def _commands(action: actions.Action, lab: str) -> Iterator[str]:
 
 
 def _kubectl(lab: str, obj: Json, *arguments: str) -> str:
-    prefix = f"labtool kubectl {lab} --" if lab else "kubectl"
     namespace = ("-n", namespace_of(obj)) if namespace_of(obj) else ()
-    return f"{prefix} {command(*namespace, *arguments)}"
+    return f"labtool kubectl {lab} -- {command(*namespace, *arguments)}"
 
 
 def _qualified(obj: Json) -> str:

@@ -26,14 +26,11 @@ class Edit:
 
     Attributes:
         may_be_defaulted: a pod can have this field although its template does not.
-        is_guess: false only if the present value cannot work, and the objects themselves state
-            the new one. Being similar, or the only candidate, is no proof.
     """
 
     path: FieldPath
     value: Any
     may_be_defaulted: bool = False
-    is_guess: bool = True
 
 
 @dataclass(frozen=True, slots=True)
@@ -101,15 +98,13 @@ def proposed(
     text: str,
     plan: Sequence[actions.Action],
     on_pods: Sequence[Effect] = (),
-    *,
-    is_proven: bool = False,
 ) -> Fix:
     """Return a fix with commands if the guard accepts the plan, or else with the guard's reason."""
     effects = [*(effect for action in plan for effect in action.effects()), *on_pods]
-    proposal = Proposal(effects, Purpose.WORKLOAD, is_proven=is_proven)
+    proposal = Proposal(effects, Purpose.WORKLOAD)
     if reason := guard.objection(proposal, Situation(is_lab=facts.is_lab)):
         return manual(text, f"{reason}, so this is your decision")
-    return Fix(text, shell.lines(plan, facts.on_lab("{}", "")))
+    return Fix(text, shell.lines(plan, facts.lab["name"]))
 
 
 def add_on(facts: ObjectFacts, name: str) -> Fix | None:
@@ -144,5 +139,4 @@ def _fix(
     text = ". ".join(filter(None, (text, then.note, reminder)))
     changes = [actions.Change(edit.path, value_at(obj, edit.path), edit.value) for edit in edits]
     plan = [kind(obj, changes), *then.next_actions]
-    is_proven = not any(edit.is_guess for edit in edits)
-    return proposed(facts, text, plan, then.effects, is_proven=is_proven)
+    return proposed(facts, text, plan, then.effects)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
@@ -20,6 +21,7 @@ _SPEC_PATHS: dict[str, FieldPath] = {
     "Pod": ("spec",),
     "CronJob": ("spec", "jobTemplate", "spec", "template", "spec"),
 }
+_UNIT = re.compile(r"(configMap|secret)\w*|\w+Probe")
 CONTAINERS = ("initContainers.*", "containers.*")
 
 
@@ -158,10 +160,16 @@ def _template_edits(workload: Json, owner: Json, edits: Sequence[Edit]) -> list[
         current = value_at(template, path)
         if current == edit.value or (current is None and edit.may_be_defaulted):
             continue
-        if current != value_at(spec, edit.path):
+        if _enclosing(template, path) != _enclosing(spec, edit.path):
             return None
         result.append(replace(edit, path=(*_spec_path(owner), *path)))
     return result
+
+
+def _enclosing(spec: Json, path: FieldPath) -> object:
+    """Return the whole reference or probe that a field is part of, or else the field's value."""
+    ends = (end for end, key in enumerate(path, start=1) if _UNIT.fullmatch(str(key)))
+    return value_at(spec, path[: next(ends, len(path))])
 
 
 def _template_path(spec: Json, template: Json, path: FieldPath) -> FieldPath | None:

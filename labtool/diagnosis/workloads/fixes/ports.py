@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import ipaddress
 
-from labtool.diagnosis.workloads import objects
 from labtool.diagnosis.workloads.facts import ObjectFacts
 from labtool.diagnosis.workloads.fixes import patches, pod_specs, references, spelling
 from labtool.diagnosis.workloads.fixes.fix import Fix, manual
@@ -19,7 +18,6 @@ _HANDLERS = [
 ]
 # How long an application may take to open the port that it declares.
 _START_SECONDS = 120
-_MAIN_PORTS = {"http", "https", "web", "grpc"}
 
 
 def _open_ports(facts: ObjectFacts, pod: Json, protocol: str) -> set[int]:
@@ -63,19 +61,6 @@ def _intended_port(
     return None if has_other_purpose else number
 
 
-def _is_stated(pod: Json, wrong: int | str, right: int | str) -> bool:
-    """Return whether a pod declares an open port as the one for its clients, and not the other.
-
-    An open port without such a name can be for debugging or metrics.
-    """
-    declared = _declared(pod)
-    if wrong in declared:
-        return False
-    if isinstance(wrong, str):
-        return isinstance(right, str) and right in declared and spelling.is_same_name(wrong, right)
-    return {declared[name] for name in _MAIN_PORTS if name in declared} == {right}
-
-
 def target_port(facts: ObjectFacts, service: Json, port: Json, pods: list[Json]) -> Fix | None:
     """Fix a Service's port if all its pods agree on the right value."""
     ports, wrong, protocol = service["spec"]["ports"], port["targetPort"], port["protocol"]
@@ -89,12 +74,7 @@ def target_port(facts: ObjectFacts, service: Json, port: Json, pods: list[Json])
     right = spelling.only(_intended_port(facts, pod, wrong, protocol) for pod in pods)
     if not right or declared.get(right, right) in targets:
         return None
-    # A pod that was not tested, such as an unready one of a new revision, may use the present port.
-    selector = {"matchLabels": service["spec"]["selector"]}
-    selected = objects.matching_pods(facts, namespace_of(service), selector)
-    is_proven = len(selected) == len(pods) and all(_is_stated(pod, wrong, right) for pod in pods)
-    edit = Edit((*path, "targetPort"), right, is_guess=not is_proven)
-    return patches.patch(facts, service, [edit])
+    return patches.patch(facts, service, [Edit((*path, "targetPort"), right)])
 
 
 def backend_port(facts: ObjectFacts, owner: Json, service: Json, wrong: int | str) -> Fix | None:
@@ -111,7 +91,7 @@ def backend_port(facts: ObjectFacts, owner: Json, service: Json, wrong: int | st
     for name in references.name_paths(owner, "Service", namespace_of(service), name_of(service)):
         path = (*name[:-1], "port")
         if value_at(owner, path) in (wrong, {"number": wrong}, {"name": wrong}):
-            edits.append(Edit(path, right, is_guess=not by_target))
+            edits.append(Edit(path, right))
     return patches.patch(facts, owner, edits)
 
 

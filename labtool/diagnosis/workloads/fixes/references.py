@@ -40,9 +40,12 @@ def intended_name(facts: ObjectFacts, plural: str, namespace: str, name: str) ->
 
 def name_paths(obj: Json, kind: str, namespace: str, name: str) -> Iterator[FieldPath]:
     """Yield the fields of an object that name another."""
-    for path, value in find(obj, *_NAME_FIELDS.get((obj["kind"], kind.partition(".")[0]), ())):
-        referenced_namespace = value_at(obj, (*path[:-1], "namespace")) or namespace_of(obj)
-        if value == name and namespace in {"", referenced_namespace}:
+    kind, _, group = kind.partition(".")
+    for path, value in find(obj, *_NAME_FIELDS.get((obj["kind"], kind), ())):
+        reference = value_at(obj, path[:-1])
+        if (reference.get("kind", kind), reference.get("group", group)) != (kind, group):
+            continue
+        if value == name and namespace in {"", reference.get("namespace") or namespace_of(obj)}:
             yield path
 
 

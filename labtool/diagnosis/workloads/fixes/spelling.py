@@ -26,7 +26,7 @@ def intended(name: str, existing: Iterable[str]) -> str | None:
     return only(other for other in existing if is_misspelling(name, other))
 
 
-def is_same_name(name: str, other: str) -> bool:
+def _is_same_name(name: str, other: str) -> bool:
     """Return whether names differ only in case and separators. One letter can make another word."""
     ours, theirs = (re.findall(r"\d+|[^-_.]", text.lower()) for text in (name, other))
     return ours == theirs
@@ -36,7 +36,7 @@ def is_misspelling(name: str, other: str) -> bool:
     """Return whether names differ only in case, separators, one extra letter or one swap."""
     if name == other or re.findall(r"\d+", name) != re.findall(r"\d+", other):
         return False
-    if is_same_name(name, other):
+    if _is_same_name(name, other):
         return True
     parts, other_parts = (re.split(r"[-_.]", text.lower()) for text in (name, other))
     if len(parts) != len(other_parts):

@@ -1,14 +1,19 @@
 """A runbook has commands only if the guard accepts all of its effects."""
 
 import json
+import time
 from dataclasses import replace
+from datetime import UTC, datetime, timedelta
 
 import pytest
+from cryptography import x509
+from cryptography.hazmat.primitives import hashes, serialization
+from cryptography.hazmat.primitives.asymmetric import ec
 
 from labtool.clients.nodes.services import API, Service
 from labtool.diagnosis.plans.effects import Effect, Target, Verb
 from labtool.errors import LabtoolError
-from labtool.etcd.runbook import approval, decision, document, nodes, stages
+from labtool.etcd.runbook import approval, decision, document, nodes, stages, ties
 from labtool.etcd.runbook.decision import Action, Decision, Request
 from labtool.etcd.runbook.model import Procedure, Stage
 from labtool.etcd.runbook.survey import Member
@@ -33,7 +38,9 @@ def cluster(size, down=(), **flags):
         status = [{"Status": {"header": {"member_id": number, "cluster_id": 12, "revision": 9}}}]
         outputs = {} if name in down else {"quorum": "yes", "status": json.dumps(status)}
         files = {"database": database, "log": log, "exists": True}
-        return Member(node, files, {"method": "log", **outputs}, copy)
+        return Member(
+            node, files, {"method": "log", "version": "etcd Version: 3.6.4", **outputs}, copy
+        )
 
     return [member(entry["id"], entry["name"]) for entry in listed]
 
@@ -108,6 +115,7 @@ DECLARATIONS = {
     "touch member-stopped": {(Verb.STOP, Target.COMPONENT), (Verb.RESTART, Target.COMPONENT)},
     "stop_control_plane": {(Verb.STOP, Target.COMPONENT), (Verb.RESTART, Target.COMPONENT)},
     "start_etcd": {(Verb.START, Target.COMPONENT), (Verb.RESTART, Target.COMPONENT)},
+    "turn_off_force_new_cluster": {(Verb.CHANGE, Target.FILE)},
     "promote_learner": {(Verb.CREATE, Target.ETCD_MEMBER)},
 }
 
@@ -133,3 +141,119 @@ def test_each_block_that_stops_a_member_first_checks_the_cluster_again(name):
     ]
     assert blocks
     assert all(any(check in block for check in checks) for block in blocks)
+
+
+def with_flags(member, etcd=None, api=None):
+    pairs = zip(member.node.services, (etcd, api), strict=True)
+    services = tuple(replace(x, flags={**x.flags, **(flags or {})}) for x, flags in pairs)
+    return replace(member, node=replace(member.node, services=services))
+
+
+@pytest.mark.parametrize("port", [2379, 6666])
+def test_etcd_of_another_application_is_no_member(port):
+    def serving(member, url):
+        urls = {"advertise-client-urls": url, "listen-client-urls": url}
+        return with_flags(member, urls, {"etcd-servers": "http://n1:2379"})
+
+    *main, last = (serving(m, f"http://{m.name}:2379") for m in cluster(3))
+    ties.require_one_cluster([*main, last], [m.node for m in (*main, last)])
+    other = with_flags(
+        serving(last, f"http://n3:{port}"), {"initial-advertise-peer-urls": "http://n3:6667"}
+    )
+    other = replace(other, copy=None, files={**other.files, "database": {}})
+    for members in ([*main, other], [other]):
+        with pytest.raises(LabtoolError, match="etcd on n3 may belong to another cluster"):
+            ties.require_one_cluster(members, [member.node for member in members])
+
+
+def test_cluster_keeps_a_member_of_the_lowest_version():
+    def earlier_on(*names):
+        old = {"version": "etcd Version: 3.5.21"}
+        return [replace(m, outputs=m.outputs | old) if m.name in names else m for m in cluster(3)]
+
+    assert approved_titles(start(Action.REBUILD, earlier_on("n1")))
+    assert approved_titles(repair(earlier_on("n2", "n3"), replace=["n3"]))
+    for recovery in (
+        start(Action.REBUILD, earlier_on("n2", "n3")),
+        repair(earlier_on("n3"), replace=["n3"]),
+    ):
+        with pytest.raises(LabtoolError, match="could not join them again"):
+            approved_titles(recovery)
+
+
+def test_defragmentation_needs_a_spare_vote():
+    titles = approved_titles(replace(repair(cluster(3), replace=["n3"]), quota=1))
+    assert titles.index("Join") < titles.index("Defragment")
+    with pytest.raises(LabtoolError, match="a member is defragmented"):
+        approved_titles(replace(start(Action.REPAIR, cluster(2)), quota=1))
+
+
+def test_quota_is_declared_and_never_lowered():
+    recovery = replace(start(Action.REPAIR, cluster(3)), quota=3 << 30)
+    assert "Correct" in approved_titles(recovery)
+    declared = [x for stage in stages.procedure(recovery, "/work").stages for x in stage.effects]
+    edit = next(x for x in declared if x.field == "quota-backend-bytes")
+    lowering = Stage("", "", {"n1": "sed"}, [replace(edit, after="1")])
+    with pytest.raises(LabtoolError, match="may not set quota-backend-bytes"):
+        approval.require(recovery, Procedure([lowering], [], ""))
+
+
+def certificate(name, issuer=None, days=9):
+    key, now = ec.generate_private_key(ec.SECP256R1()), datetime.now(UTC)
+    subject = x509.Name.from_rfc4514_string(f"CN={name}")
+    signer, signing_key = (issuer[0].subject, issuer[1]) if issuer else (subject, key)
+    validity = now - timedelta(9), now + timedelta(days)
+    builder = x509.CertificateBuilder(signer, subject, key.public_key(), 1, *validity)
+    builder = builder.add_extension(x509.BasicConstraints(not issuer, None), critical=True)
+    return builder.sign(signing_key, hashes.SHA256()), key
+
+
+def renewal_of(members, expired, *, has_key=True, other_cas=(), api=None):
+    """Return a renewal. `expired` has the names of the expired certificates, by node."""
+    authority = certificate("ca")
+    form = serialization.Encoding.PEM, serialization.PublicFormat.SubjectPublicKeyInfo
+    keys = {authority[1].public_key().public_bytes(*form).decode().strip(): "/ca.key"}
+    flags = {"trusted-ca-file": "/pki/ca.crt", "cert-file": "/pki/server.crt", "key-file": "/a"}
+    flags |= {"peer-cert-file": "/pki/peer.crt", "peer-key-file": "/b"}
+
+    def with_files(member):
+        node = with_flags(member, flags, api).node
+        own = expired.get(node.name, ())
+        files = {
+            f"/pki/{name}.crt": [certificate(name, authority, -1 if name in own else 9)[0]]
+            for name in ("server", "peer", "healthcheck-client")
+        }
+        files["/pki/ca.crt"] = [*other_cas, authority[0]]
+        facts = {**node.facts, "time": time.time()}
+        node = replace(node, facts=facts, certificates=files, ca_keys=keys if has_key else {})
+        rejection = {"quorum": "", "status": "", "rejection": "tls: expired"} if own else {}
+        return replace(member, node=node, outputs=member.outputs | rejection)
+
+    return start(Action.RENEW, [with_files(member) for member in members])
+
+
+def test_renewal_restarts_only_the_users_of_a_file():
+    expired = {name: ["healthcheck-client"] for name in ("n1", "n2")}
+    assert approved_titles(renewal_of(cluster(2), expired)) == ["Issue", "Install", "Check"]
+
+
+def test_member_that_rejects_etcdctl_still_votes():
+    expired = {"n1": ["healthcheck-client", "server"], "n2": ["healthcheck-client"]}
+    with pytest.raises(LabtoolError, match="would lose its quorum"):
+        approved_titles(renewal_of(cluster(2), expired))
+    expired = {name: ["peer"] for name in ("n1", "n2")}
+    assert "Preserve" in approved_titles(renewal_of(cluster(2), expired, has_key=False))
+
+
+@pytest.mark.parametrize(
+    ("name", "options", "reason"),
+    [
+        ("server", {"api": {"client-ca-file": "/pki/ca.crt"}}, "trusted for more than etcd"),
+        ("server", {"other_cas": [certificate("new")[0]]}, "rotation"),
+        ("peer", {}, "would lose its quorum while its member on n2 restarts"),
+    ],
+)
+def test_new_ca_is_refused_where_a_renewal_with_the_key_is_safe(name, options, reason):
+    assert approved_titles(renewal_of(cluster(3), {"n1": [name]}, **options))
+    with pytest.raises(LabtoolError, match=reason):
+        approved_titles(renewal_of(cluster(3), {"n1": [name]}, has_key=False, **options))
