@@ -81,7 +81,7 @@ def failed_tunnels(observation: Observation, node: str) -> Iterator[tuple[str, s
             source = next(iter(_addresses(observation.nodes[node], device)), address)
             test = Passage(INPUT, "tcp", KUBELET_PORT, source, node, _TIMED_OUT)
             # A firewall may drop only the test connection. The tunnel itself uses UDP.
-            if device and not any(_may_drop(facts, address, rule, test) for rule in facts.firewall):
+            if device and not any(may_drop(facts, address, rule, test) for rule in facts.firewall):
                 yield address, peer
 
 
@@ -185,7 +185,7 @@ def blocks(facts: NodeFacts, address: str, rule: Json, passage: Passage) -> bool
     return all(conditions) and _matches(facts, address, text, passage) and not any(is_accepted)
 
 
-def _may_drop(facts: NodeFacts, address: str, rule: Json, passage: Passage) -> bool:
+def may_drop(facts: NodeFacts, address: str, rule: Json, passage: Passage) -> bool:
     """Like `blocks`, but also return true if that depends on a match that labtool cannot read."""
     text = _IRRELEVANT.sub("", rule["rule"])
     if rule["packets"] == 0 or passage.hook != hook_of(rule) or "state invalid" in text.lower():

@@ -4,12 +4,13 @@ situation.py  what it needs to know about the cluster
 restarts.py   which components a restart would harm
 rules.py      the rules about targets, keys, operations in progress and the quorum
 edits.py      those about the text of a changed file or field
+recoveries.py those about a recovery that the user asked for
 workloads.py  those about the user's own objects
 """
 
 from __future__ import annotations
 
-from labtool.diagnosis.guard import edits, rules, workloads
+from labtool.diagnosis.guard import edits, recoveries, rules, workloads
 from labtool.diagnosis.guard.situation import Situation
 from labtool.diagnosis.plans.effects import Proposal, Purpose
 
@@ -28,7 +29,7 @@ _REPAIRS = (
     edits.keeps_what_worked,
 )
 _BY_PURPOSE = {
-    Purpose.REQUESTED: (),
+    Purpose.REQUESTED: recoveries.RULES,
     Purpose.REPAIR: _REPAIRS,
     Purpose.WORKLOAD: (workloads.grants_nothing, workloads.keeps_pods, workloads.has_known_effects),
 }

@@ -121,7 +121,7 @@ def _words(text: str) -> tuple[str, ...]:
 def keeps_data_and_versions(proposal: Proposal, situation: Situation) -> Iterator[str]:
     """Never separate a component from its data or keys, and never give it another version."""
     loaded = (situation.unloaded.get((e.node, e.name), "") for e in proposal.effects)
-    for text in (*(edit.old for edit in _edits(proposal)), *loaded):
+    for text in (*(f"{edit.old}\n{edit.new}" for edit in _edits(proposal)), *loaded):
         yield from (why for pattern, why in _DATA.items() if re.search(pattern, text, re.MULTILINE))
     for edit in _edits(proposal):
         old, new = (

@@ -62,14 +62,15 @@ def _matters_at_start(finding: Finding) -> bool:
 
 
 def _pending_manifests(views: Sequence[NodeView]) -> _Harms:
-    """Yield the stopped kubelets that would stop or replace a running static pod."""
-    for view in (view for view in views if view.facts.files and not view.facts.process(KUBELET)):
-        for name, pod in view.components.items():
+    """Yield the stopped kubelets and runtimes whose start would stop a running static pod."""
+    for view in (view for view in views if view.facts.files):
+        stopped = [name for name in (KUBELET, view.runtime) if not view.facts.process(name)]
+        for name, pod in view.components.items() if stopped else ():
             if pod.runs_as is not RunsAs.STATIC_POD or not view.facts.process(name):
                 continue
             if not view.facts.text(pod.where) or view.age(pod.where) < view.facts.uptime(name):
                 harm = f"the kubelet would stop {name}, because {pod.where} has changed"
-                yield (view.name, KUBELET), f"{harm}, so check that file first"
+                yield from (((view.name, own), f"{harm}, so check it first") for own in stopped)
 
 
 def _held_rollouts(contents: dict[str, Json]) -> _Harms:

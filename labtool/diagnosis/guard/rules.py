@@ -10,7 +10,7 @@ from dataclasses import replace
 from labtool.diagnosis.facts.flows import FORWARD
 from labtool.diagnosis.facts.model import API, ETCD
 from labtool.diagnosis.findings.rules.operations import RECOVERY, ROTATION, UPGRADE
-from labtool.diagnosis.guard.situation import Situation
+from labtool.diagnosis.guard.situation import FORCED, Situation
 from labtool.diagnosis.plans.effects import Effect, Proposal, Target, Verb
 from labtool.model.spec.quorum import quorum_size
 
@@ -108,9 +108,11 @@ def keeps_members(proposal: Proposal, situation: Situation) -> Iterator[str]:
     """Let no member start as a cluster of its own, or while someone may be copying its data."""
     for effect in proposal.effects:
         if effect.target is Target.STATE and (effect.node, effect.name) in situation.etcd_processes:
-            yield "someone suspended etcd, as for a copy of its data; continue it when that is done"
+            yield "someone may have suspended it to copy etcd's data; continue it when that is done"
         if effect.node in situation.halted and effect.verb is Verb.RESTART:
             yield "someone stopped etcd and its kubelet, as for a restore, so finish that first"
+        if FORCED.search(effect.after):
+            yield f"{effect.name} would have --force-new-cluster, so write it by hand"
         may_start = effect.node not in situation.running or effect.name == ETCD
         if effect.node in situation.forced and effect.verb is not Verb.SEND and may_start:
             yield f"etcd on {effect.node} would start with --force-new-cluster; remove that first"
@@ -125,7 +127,7 @@ def leaves_operations_alone(proposal: Proposal, situation: Situation) -> Iterato
         # A node that only supplies a file or a signature is not changed.
         changed = {effect.to} if effect.verb is Verb.SEND else {effect.node, effect.to}
         if drained := sorted(changed & situation.drained):
-            yield f"{drained[0]} is cordoned, as for maintenance, so finish that first"
+            yield f"{drained[0]} is cordoned or tainted, as for maintenance, so finish that first"
         if effect.node in situation.unregistered and effect.verb is not Verb.SEND:
             yield f"{effect.node} may have been retired, and its kubelet would register it again"
         if foreign := sorted({effect.node, effect.to} & situation.foreign):

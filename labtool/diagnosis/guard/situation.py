@@ -20,7 +20,10 @@ from labtool.model.pki.x509_info import signed_by
 from labtool.model.plan.components import CONTROL_PLANE, RunsAs
 
 _MAX_SKEW_SECONDS = 600
-_FORCED = re.compile(r"""(?i)force.new.cluster(?![=: "']+false)""")
+FORCED = re.compile(r"""(?i)force.new.cluster(?![=: "']+false)""")
+_RETIRING = re.compile(
+    r"(?i)out-of-service|shutdown|ToBeDeleted|disrupt|drain|maint|terminat|quarant"
+)
 _IMAGE = re.compile(r"(?m)^[ -]*image: *\S*/(kube|etcd)[\w-]*:(\S+)")
 
 
@@ -35,10 +38,10 @@ class Situation:
         verified: the nodes whose name the inventory and the Node object agree on.
         wrong_clocks: the nodes whose clock differs from this computer's or from their peers'.
         operations: the description of each operation in progress, by its finding's ID.
-        drained: the nodes that are cordoned; `unregistered` are those without a Node object.
+        drained: the nodes that are cordoned or fenced; `unregistered` have no Node object.
         foreign: the nodes that have another CA than the rest, as after joining another cluster.
         forced: the nodes whose etcd has --force-new-cluster; `running` are those on which it runs.
-        etcd_processes: the node and the process ID of each member.
+        etcd_processes: the node and the process ID of each member, its kubelet and its runtime.
         member_runners: the kubelet and the runtime of each member that is a static pod.
         halted: the nodes on which someone has stopped both the kubelet and its member.
         unloaded: the changed settings that a component would load, by its node and name.
@@ -91,7 +94,7 @@ def observed(views: Sequence[NodeView], findings: Sequence[Finding]) -> Situatio
         for n in (*CONTROL_PLANE, ETCD)
         if n in v.components
     )
-    members = (view for view in views if ETCD in view.components)
+    members = [view for view in views if ETCD in view.components]
     pods = [view for view in members if view.components[ETCD].runs_as is RunsAs.STATIC_POD]
     times = [view.facts.time for view in masters]
 
@@ -107,13 +110,16 @@ def observed(views: Sequence[NodeView], findings: Sequence[Finding]) -> Situatio
         wrong_clocks=frozenset(view.name for view in views if _has_wrong_clock(view, times)),
         operations=dict(_new_cas(masters))
         | {f.id: f.what for f in findings if f.id in operations.IDS},
-        drained=nodes_with("node-cordoned"),
+        drained=nodes_with("node-cordoned") | {view.name for view in views if _is_fenced(view)},
         unregistered=nodes_with("node-unregistered"),
         foreign=nodes_with("ca-differs"),
         forced=frozenset(view.name for view in views if _forces_new_cluster(view)),
         running=frozenset(view.name for view in views if view.facts.process(ETCD)),
         etcd_processes=frozenset(
-            (view.name, process["pid"]) for view in views if (process := view.facts.process(ETCD))
+            (view.name, process["pid"])
+            for view in members
+            for name in (ETCD, KUBELET, view.runtime)
+            if (process := view.facts.process(name))
         ),
         member_runners=frozenset((v.name, name) for v in pods for name in (KUBELET, v.runtime)),
         halted=frozenset(view.name for view in pods if _is_halted(view)),
@@ -134,11 +140,15 @@ def observed(views: Sequence[NodeView], findings: Sequence[Finding]) -> Situatio
     )
 
 
+def _is_fenced(view: NodeView) -> bool:
+    taints = view.nodes.get(view.name, {}).get("taints", ())
+    return any(_RETIRING.search(taint["key"]) for taint in taints)
+
+
 def _is_halted(view: NodeView) -> bool:
-    """Return whether an enabled kubelet and its member were stopped, which no reboot does."""
+    """Return whether a kubelet was stopped, and not by a crash, and its member is down too."""
     unit = view.facts.components.get(KUBELET, Instance()).unit or {}
-    is_stopped = (unit.get("ActiveState"), unit.get("UnitFileState")) == ("inactive", "enabled")
-    return is_stopped and not view.facts.process(ETCD)
+    return unit.get("ActiveState") == "inactive" and not view.facts.process(ETCD)
 
 
 def _unloaded(observation: Observation, findings: Sequence[Finding]) -> dict[tuple[str, str], str]:
@@ -176,7 +186,7 @@ def _forces_new_cluster(view: NodeView) -> bool:
         if ETCD in view.components
         else []
     )
-    return any(_FORCED.search(view.facts.text(path)) for path in paths)
+    return any(FORCED.search(view.facts.text(path)) for path in paths)
 
 
 def _is_verified(view: NodeView) -> bool:

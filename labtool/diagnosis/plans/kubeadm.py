@@ -80,7 +80,7 @@ def _etcd_names(view: NodeView, configured: Json) -> Json:
         ("server", "advertise-client-urls"),
         ("peer", "initial-advertise-peer-urls"),
     ):
-        field, urls = f"{file}CertSANs", view.flags(ETCD).get(flag, "")
+        field, urls = f"{file}CertSANs", view.topology.flags(view.node, ETCD).get(flag, "")
         hosts = {host.strip("[]") for host in re.findall(r"//(\[.*?\]|[^:,/]+)", urls)}
         if own := (_names(view, f"etcd/{file}") | hosts) - others:
             names[field] = sorted({*configured.get(field, ()), *own})

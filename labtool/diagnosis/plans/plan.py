@@ -122,7 +122,8 @@ def _ordered(view: NodeView, group: Sequence[Action], *, has_quorum: bool) -> It
 def _require_data(view: NodeView, group: Sequence[Action], restarted: set[str]) -> Iterator[Action]:
     """Yield the check that a member still has its data, if the plan lets it start again."""
     member, runners = view.components.get(ETCD), {KUBELET, view.runtime} & restarted
-    starts = ETCD in restarted or any(not view.facts.process(name) for name in runners)
+    is_down = not all(view.facts.process(name) for name in (ETCD, *runners))
+    starts = ETCD in restarted or bool(runners and is_down)
     if member and member.runs_as is RunsAs.STATIC_POD and starts:
         written = (e.after for a in group for e in a.effects() if e.name == member.where)
         if directory := etcd_wal_dir(next(written, view.facts.text(member.where))):

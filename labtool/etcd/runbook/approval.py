@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from labtool.clients.nodes.services import API
 from labtool.diagnosis import guard
-from labtool.diagnosis.guard import recoveries
 from labtool.diagnosis.guard.situation import Situation
 from labtool.diagnosis.plans.effects import Effect, Proposal, Purpose, Target, Verb
 from labtool.errors import LabtoolError
@@ -25,9 +24,7 @@ def require(decision: Decision, procedure: Procedure) -> None:
     stages = (*procedure.stages, *procedure.way_back)
     effects = [effect for stage in stages if stage.commands for effect in stage.effects]
     proposal = Proposal([*_versions(decision), *effects], Purpose.REQUESTED)
-    situation = _situation(decision)
-    reasons = (reason for rule in recoveries.RULES for reason in rule(proposal, situation))
-    if reason := guard.objection(proposal, situation) or next(reasons, ""):
+    if reason := guard.objection(proposal, _situation(decision)):
         raise LabtoolError(
             f"labtool prints no runbook, because {reason}",
             cause=f"The rejected plan: {findings.summary(decision)}",

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import posixpath
+import re
 from collections.abc import Iterator
 
 from labtool.diagnosis.facts.model import (
@@ -15,7 +16,7 @@ from labtool.diagnosis.facts.model import (
 from labtool.diagnosis.facts.parts import HOME_KUBECONFIG, address_of
 from labtool.diagnosis.findings.model import Finding
 from labtool.diagnosis.findings.node_view import NodeView
-from labtool.diagnosis.findings.rules.credentials import chain_of, validity_problem
+from labtool.diagnosis.findings.rules.credentials import CAS, chain_of, validity_problem
 from labtool.diagnosis.plans import actions, kubeadm
 from labtool.diagnosis.plans.actions import Action, Restart
 from labtool.diagnosis.plans.model import Context, Item, NoRepairError
@@ -26,6 +27,7 @@ _CERTIFICATES = (
     *("apiserver", "apiserver-kubelet-client", "apiserver-etcd-client", "front-proxy-client"),
     *("etcd/server", "etcd/peer", "etcd/healthcheck-client"),
 )
+_CA_FLAG = re.compile(r"(peer-)?trusted-ca-file|etcd-cafile|(requestheader-)?client-ca-file")
 _ADMIN = "/etc/kubernetes/admin.conf"
 # kubeadm's kubeconfigs, and the components that read them.
 _KUBECONFIGS = {
@@ -136,6 +138,14 @@ def _require_kubelet_binding(view: NodeView) -> None:
 
 def _with_kubeadm(view: NodeView, path: str, *phase: str) -> Iterator[Item]:
     ca = issuing_ca(_kubeadm_name(view, path))
+    trusted = (
+        value
+        for name in {API, ETCD} & {*view.components}
+        for flag, value in view.topology.flags(view.node, name).items()
+        if _CA_FLAG.fullmatch(flag)
+    )
+    if own := sorted({*trusted} - {f"{view.certificates_dir}/{name}" for name in CAS}):
+        raise NoRepairError(f"{view.name} trusts {own[0]}, so decide which CA must sign {path}")
     if not _can_sign(view, ca):
         raise NoRepairError(f"{view.name} has no valid {ca} with its key, so it cannot sign {path}")
     yield actions.Issue(view.name, _files(path), phase, kubeadm.for_credentials(view))

@@ -39,6 +39,7 @@ from labtool.node_scripts.redaction import MARK
 _COMMON_FILE = re.compile(
     r"/etc/containerd/config\.toml|/(etc|usr/lib)/systemd/system/[\w-]+\.service(\.d/[\w.-]+)?"
 )
+_OF_ONE_NODE = re.compile(rf"(?i)provider.?id|node.?labels|{re.escape(MARK)}")
 _PLUGIN = re.compile(r"/opt/cni/bin/\w[\w.-]*")
 _EDITS_ARE_LOST = "The restored file lacks any manual edit that it had."
 
@@ -191,12 +192,14 @@ def _from_peers(view: NodeView, path: str) -> Iterator[Item]:
     peers = [p for p in view.peers if view.trusts(p) and p.facts.text(path)]
     if pod:
         peers = [peer for peer in peers if peer.facts.process(pod)]
-    elif _COMMON_FILE.fullmatch(path) or API in view.components:
-        peers = [peer for peer in peers if not peer.is_new(path)]
     else:
-        return
+        may_receive = _COMMON_FILE.fullmatch(path) or API in view.components
+        if not may_receive or any(peer.is_new(path) for peer in peers):
+            return
     texts = {_as_member(view, f"{as_if_on(view, peer, path)}\n", pod) for peer in peers}
-    is_unknown = len(texts) > 1 or MARK in "".join(texts) or _names_peer(view, peers, texts)
+    is_unknown = (
+        len(texts) > 1 or _OF_ONE_NODE.search("".join(texts)) or _names_peer(view, peers, texts)
+    )
     if pod and is_unknown:
         raise NoRepairError(f"the other nodes do not show all settings of {path}, so use a backup")
     if texts and not is_unknown and syntax.is_valid(path, min(texts)):

@@ -6,7 +6,7 @@ import posixpath
 import re
 from collections.abc import Iterator
 
-from labtool.diagnosis.facts.flows import INPUT, contains, hook_of
+from labtool.diagnosis.facts.flows import INPUT, contains, hook_of, may_drop
 from labtool.diagnosis.findings.model import Finding
 from labtool.diagnosis.findings.node_view import NodeView
 from labtool.diagnosis.findings.rules import cni_config, firewall
@@ -78,6 +78,11 @@ def accept_traffic(_context: Context, view: NodeView, finding: Finding) -> Itera
     if "firewalld" in chain:
         raise NoRepairError("firewalld manages the rule. Open the port with firewall-cmd")
     passages = firewall.blocked_passages(view, rule)
+    # A later rule has dropped nothing so far, but the exception would bypass it too.
+    for other in (other for other in view.facts.firewall if other["packets"] == 0):
+        uncounted = other | {"packets": None}
+        if any(may_drop(view.facts, view.node.address, uncounted, p) for p in passages):
+            raise NoRepairError(f"an exception would also bypass this rule: {other['rule']}")
     if view.topology.is_lab:  # `verify` also connects to each port from its own node
         passages += [p._replace(peer=view.node.address) for p in passages if p.hook == INPUT]
     if passages and all(contains(passage.peer, passage.peer) for passage in passages):

@@ -316,3 +316,27 @@ def test_kubeconfig_with_a_server_of_its_own_is_not_replaced():
     for facts in recording.observation["nodes"].values():
         facts["kubeconfigs"]["/etc/kubernetes/kubelet.conf"]["servers"] *= 2
     assert outcome(recording)[0] == ""
+
+
+def test_certificate_is_not_reissued_if_a_component_trusts_another_ca():
+    recording = load("kubeadm-etcd-peer-server-only")
+    assert "etcd-peer" in outcome(recording)[0]
+    for flags in recording.topology["spec"]["flags"].values():
+        flags.get(ETCD, {})["peer-trusted-ca-file"] = "/etc/peers/ca.crt"
+    assert outcome(recording)[0] == ""
+
+
+def test_exception_does_not_bypass_a_later_rule_that_has_dropped_nothing():
+    recording = load("firewall-blocks-kubelet-port")
+    rules = recording.observation["nodes"]["w1"]["firewall"]
+    quarantine = f"iptables -A INPUT -s {recording.cluster().node('m1').address}/32 -j DROP"
+    rules.append(rules[0] | {"rule": quarantine, "packets": 0})
+    assert outcome(recording)[0] == ""
+
+
+def test_kubelet_of_a_fenced_node_is_not_restarted():
+    recording = load("kubeadm-cluster-dns-wrong")
+    taint = {"key": "node.kubernetes.io/out-of-service", "effect": "NoExecute"}
+    for node in recording.observation["api"]["nodes"].values():
+        node["taints"].append(taint)
+    assert outcome(recording)[0] == ""

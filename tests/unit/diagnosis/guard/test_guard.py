@@ -283,3 +283,8 @@ def test_component_is_not_started_with_an_untried_setting_for_its_data():
     unloaded = {("m1", "kube-apiserver"): "--etcd-servers=https://10.9.0.1:2379"}
     situation = replace(HEALTHY, unloaded=unloaded)
     assert "other data" in objection(restart("kube-apiserver"), situation=situation)
+
+
+def test_no_file_is_written_with_force_new_cluster():
+    path, text = "/etc/kubernetes/manifests/etcd.yaml", "- --force-new-cluster=true"
+    assert "--force-new-cluster" in objection(Effect(Verb.CREATE, Target.FILE, path, after=text))
