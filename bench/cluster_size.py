@@ -20,6 +20,7 @@ import time
 import tracemalloc
 from dataclasses import asdict
 from functools import partial
+from ipaddress import IPv4Network, collapse_addresses
 from pathlib import Path
 from typing import Any
 
@@ -29,7 +30,6 @@ from labtool.diagnosis import diagnose, examine
 from labtool.diagnosis.facts import probe_request, second_look
 from labtool.diagnosis.facts.observation import Observation, with_baseline
 from labtool.diagnosis.root_cause import follow_up
-from labtool.node_scripts.network import compact_routes
 from tests.helpers.recordings import DIRECTORY, SUFFIX, Recording
 
 # The first is a fault of one control-plane node, and the others affect every worker.
@@ -68,11 +68,14 @@ def add_workers(recording: Recording, count: int) -> None:
         api["pods"] += copy(pods)
         for other in tests.keys() - {"w1"}:
             nodes[other]["connections"] += copy(tests[other])
-    cidrs = {name: node["pod_cidrs"][0] for name, node in api["nodes"].items()}
-    for name in cidrs:
+    cidrs = {name: IPv4Network(node["pod_cidrs"][0]) for name, node in api["nodes"].items()}
+    # Joining every node's routes separately would take longer than the measurement.
+    joined = list(collapse_addresses(cidrs.values()))
+    for name, own in cidrs.items():
+        others = (r for n in joined for r in (n.address_exclude(own) if own.subnet_of(n) else [n]))
         routes = [route for route in nodes[name]["routes"] if route.get("dev") != TUNNEL]
-        routes += ({"dst": cidr, "dev": TUNNEL} for other, cidr in cidrs.items() if other != name)
-        nodes[name]["routes"] = compact_routes(routes, [TUNNEL])
+        routes += ({"dst": str(r), "dev": TUNNEL, "each": own.prefixlen} for r in sorted(others))
+        nodes[name]["routes"] = routes
 
 
 def _renamed(value: Any, new: dict[str, str]) -> Any:

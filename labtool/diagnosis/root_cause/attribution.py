@@ -11,6 +11,7 @@ earlier one, its "owner", or kept as a cause of its own.
 
 from __future__ import annotations
 
+import functools
 import math
 import re
 from collections.abc import Iterable, Iterator, Sequence
@@ -145,6 +146,10 @@ def _is_same_part(first: Part, second: Part) -> bool:
     return not first.node or not second.node or first.node == second.node
 
 
+def _dependencies(topology: Topology, _observation: Observation) -> Dependencies:
+    return Dependencies(topology)
+
+
 class Attribution:
     """Explains failures with the evidence of one observation."""
 
@@ -154,7 +159,7 @@ class Attribution:
         self._topology = topology
         self._observation = observation
         self._findings = findings
-        self.dependencies = Dependencies(topology)
+        self.dependencies = observation.cached(_dependencies, topology)
         names = [c.name for node in topology.nodes for c in topology.components(node)]
         addresses = [topology.loopback, *(node.address for node in topology.nodes)]
         self._common = {*map(_term, (*_COMMON_WORDS, *names, *addresses))}
@@ -605,6 +610,7 @@ def _term(term: str) -> str:
     return f" {term.lower()} " if _LITERAL.fullmatch(term.lower()) else _normalized(term)
 
 
+@functools.lru_cache(4096)  # each finding and each step looks in the same errors
 def _searchable(text: str) -> str:
     """Return a text in which to look for the results of `_term`."""
     literals = _LITERAL.findall(re.sub(r"""\\*["'`]""", '"', text.lower()))

@@ -160,9 +160,10 @@ def _assign_symptoms(
     # The first failure also gets what only the failures combined explain, such as a lost quorum.
     all_broken = [part for failure in failures for part in failure.broken]
     outages.append(_Outage(failures[0], dependencies.unavailable_parts(all_broken)))
+    by_part = {failure.part: failure for failure in reversed(failures)}
     unexplained: list[Symptom] = []
     for symptom in symptoms:
-        if cause := _direct_cause(symptom, failures):
+        if cause := by_part.get(symptom.suspects[0]) or _instance_down(symptom, failures):
             cause.direct.append(symptom)
         elif cause := _indirect_cause(symptom, outages, dependencies):
             cause.indirect.append(symptom)
@@ -171,16 +172,12 @@ def _assign_symptoms(
     return unexplained
 
 
-def _direct_cause(symptom: Symptom, failures: Sequence[BrokenPart]) -> BrokenPart | None:
-    """Return the failure whose part is the symptom's primary suspect."""
+def _instance_down(symptom: Symptom, failures: Sequence[BrokenPart]) -> BrokenPart | None:
+    """Return the instance that is down, for a symptom of a component as a whole."""
     primary = symptom.suspects[0]
-    for failure in failures:
-        if failure.part == primary:
-            return failure
-    if symptom.timed_out:
+    if symptom.timed_out or primary.node:
         return None
-    # A symptom of a component as a whole belongs to the instance that is down.
-    return next((f for f in failures if Part(f.part.component) == primary), None)
+    return next((f for f in failures if f.part.component == primary.component), None)
 
 
 def _indirect_cause(
