@@ -52,6 +52,7 @@ _SHARED = re.compile(
     r"(?m)^[\s-]*--(encryption-provider-config=|(?:service-account-[\w-]+|etcd-prefix)=\S*)"
 )
 _UNKNOWN = re.compile(r"(?i)unknown|unrecognized|not (recognized|supported)")
+_SETTING = re.compile(r"(- *)?[\w.-]+( *= *|: +)\w\S*$")
 _WORD = re.compile(r"[\w/*][\w./:@*-]*")
 
 
@@ -202,6 +203,7 @@ def keeps_other_settings(proposal: Proposal, _situation: Situation) -> Iterator[
     for edit in _edits(proposal):
         if edit.effect.verb is Verb.REPLACE:
             lost[edit.effect] = lost.get(edit.effect, 0) + len(edit.old.splitlines())
+            lost[edit.effect] += _is_own_setting(edit)
         elif not edit.new.strip() and _entries(edit.old) > 1 and not proposal.is_proven:
             yield "this would remove several settings, so decide which of them is wrong"
         elif proposal.works_on and not proposal.is_proven:
@@ -214,6 +216,13 @@ def keeps_other_settings(proposal: Proposal, _situation: Situation) -> Iterator[
             yield "the component rejects this value, so decide which value you meant"
     for effect in (effect for effect, lines in lost.items() if lines > 1):
         yield f"restoring {effect.name} would discard your other settings in it, so edit it by hand"
+
+
+def _is_own_setting(edit: _Edit) -> bool:
+    """Return whether a replaced line is a whole setting, and no damaged form of a new line."""
+    line, new = edit.old.strip(), [own.strip() for own in split_lines(edit.new)]
+    is_damaged = any(own.startswith(line) for own in new)
+    return bool(_SETTING.match(line)) and not is_damaged
 
 
 def _entries(lines: str) -> int:

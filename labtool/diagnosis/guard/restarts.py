@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+import itertools
 import re
 from collections.abc import Iterator, Sequence
 
-from labtool.diagnosis.facts.model import KUBELET
+from labtool.diagnosis.facts.model import DNS, KUBELET
 from labtool.diagnosis.findings.model import Finding, Weight
 from labtool.diagnosis.findings.node_view import NodeView
 from labtool.diagnosis.findings.rules.cni_config import is_own
@@ -41,6 +42,7 @@ def harms(views: Sequence[NodeView], findings: Sequence[Finding]) -> _Harms:
     yield from _held_rollouts(contents)
     yield from _edited_cni_files(views, contents)
     yield from _pending_manifests(views)
+    yield from _staged_config_maps(views, findings)
     for finding in filter(_matters_at_start, findings):
         for part in finding.parts:
             if (facts := observation.nodes.get(part.node)) and facts.process(part.component):
@@ -71,6 +73,16 @@ def _pending_manifests(views: Sequence[NodeView]) -> _Harms:
             if not view.facts.text(pod.where) or view.age(pod.where) < view.facts.uptime(name):
                 harm = f"the kubelet would stop {name}, because {pod.where} has changed"
                 yield from (((view.name, own), f"{harm}, so check it first") for own in stopped)
+
+
+def _staged_config_maps(views: Sequence[NodeView], findings: Sequence[Finding]) -> _Harms:
+    """Yield the pods that have not loaded an edit of their ConfigMap. CoreDNS does so by itself."""
+    for edit in (finding for finding in findings if finding.object.startswith("configmap/")):
+        harm = f"a restart would load another edit, so first check this: {edit.what}"
+        for name, view in itertools.product({p.component for p in edit.parts} - {DNS}, views):
+            if edit.age is not None and edit.age < view.facts.uptime(name):
+                yield (view.name, name), harm
+                yield ("", workload_of(view, name)), harm
 
 
 def _held_rollouts(contents: dict[str, Json]) -> _Harms:

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from labtool.diagnosis.facts.flows import FORWARD
-from labtool.diagnosis.facts.model import API, ETCD
+from labtool.diagnosis.facts.model import API, CONTROLLER_MANAGER, ETCD
 from labtool.diagnosis.findings.rules.operations import RECOVERY, ROTATION, UPGRADE
 from labtool.diagnosis.guard.situation import FORCED, Situation
 from labtool.diagnosis.plans.effects import Effect, Proposal, Target, Verb
@@ -143,7 +143,8 @@ def _disturbed(effect: Effect, proposal: Proposal) -> Iterator[str]:
     is_rejected = effect.verb is Verb.CHANGE and proposal.refusal
     if _UPGRADED.search(effect.name) and effect.verb is not Verb.RESTART and not is_rejected:
         yield UPGRADE
-    if effect.target is Target.CREDENTIAL or _TRUST.search(effect.name):
+    loads_keys = effect.name in {API, CONTROLLER_MANAGER, ETCD}
+    if loads_keys or effect.target is Target.CREDENTIAL or _TRUST.search(effect.name):
         yield ROTATION
 
 

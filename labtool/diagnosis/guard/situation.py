@@ -18,12 +18,14 @@ from labtool.diagnosis.findings.rules.credentials import CAS, chain_of
 from labtool.diagnosis.guard import restarts
 from labtool.model.pki.x509_info import signed_by
 from labtool.model.plan.components import CONTROL_PLANE, RunsAs
+from labtool.model.spec.quorum import quorum_size
 
 _MAX_SKEW_SECONDS = 600
 FORCED = re.compile(r"""(?i)force.new.cluster(?![=: "']+false)""")
 _RETIRING = re.compile(
     r"(?i)out-of-service|shutdown|ToBeDeleted|disrupt|drain|maint|terminat|quarant"
 )
+_CONDITION = re.compile(r".*/(not-ready|unreachable|agent-not-ready)")
 _IMAGE = re.compile(r"(?m)^[ -]*image: *\S*/(kube|etcd)[\w-]*:(\S+)")
 
 
@@ -105,10 +107,10 @@ def observed(views: Sequence[NodeView], findings: Sequence[Finding]) -> Situatio
         control_plane=frozenset(node.name for node in topology.masters),
         etcd_members=frozenset(node.name for node in topology.etcd_members),
         voters=frozenset(cluster.voters),
-        serving=frozenset(name for name, status in cluster.statuses.items() if status.has_leader),
+        serving=_serving(cluster),
         verified=frozenset(view.name for view in views if _is_verified(view)),
         wrong_clocks=frozenset(view.name for view in views if _has_wrong_clock(view, times)),
-        operations=dict(_new_cas(masters))
+        operations=dict((*_new_cas(masters), *_new_keys(masters)))
         | {f.id: f.what for f in findings if f.id in operations.IDS},
         drained=nodes_with("node-cordoned") | {view.name for view in views if _is_fenced(view)},
         unregistered=nodes_with("node-unregistered"),
@@ -140,15 +142,25 @@ def observed(views: Sequence[NodeView], findings: Sequence[Finding]) -> Situatio
     )
 
 
+def _serving(cluster: etcd_clusters.Cluster) -> frozenset[str]:
+    """Return the members that have a leader. If one does, enough unobserved ones must too."""
+    seen = [name for name, status in cluster.statuses.items() if status.has_leader]
+    unseen = sorted({*cluster.voters} - {*cluster.statuses})
+    missing = quorum_size(len(cluster.voters)) - len(seen) if seen else 0
+    return frozenset((*seen, *unseen[: max(missing, 0)]))
+
+
 def _is_fenced(view: NodeView) -> bool:
     taints = view.nodes.get(view.name, {}).get("taints", ())
-    return any(_RETIRING.search(taint["key"]) for taint in taints)
+    own = (taint for taint in taints if not _CONDITION.fullmatch(taint["key"]))
+    return any(taint["effect"] == "NoExecute" or _RETIRING.search(taint["key"]) for taint in own)
 
 
 def _is_halted(view: NodeView) -> bool:
-    """Return whether a kubelet was stopped, and not by a crash, and its member is down too."""
-    unit = view.facts.components.get(KUBELET, Instance()).unit or {}
-    return unit.get("ActiveState") == "inactive" and not view.facts.process(ETCD)
+    """Return whether a member is down, and its kubelet or runtime is stopped and stays so."""
+    units = (view.facts.components.get(n, Instance()).unit or {} for n in (KUBELET, view.runtime))
+    is_stopped = any(unit.get("ActiveState") in {"inactive", "failed"} for unit in units)
+    return is_stopped and not view.facts.process(ETCD)
 
 
 def _unloaded(observation: Observation, findings: Sequence[Finding]) -> dict[tuple[str, str], str]:
@@ -170,6 +182,15 @@ def _new_cas(masters: Sequence[NodeView]) -> Iterator[tuple[str, str]]:
         named = [leaf for leaf in leaves if chain and leaf.issuer == chain[0].subject]
         if len(roots) > 1 or sum(not signed_by(leaf, chain[0]) for leaf in named) > 1:
             yield operations.ROTATION, f"{name} on {view.name} has a new CA, as in a rotation"
+
+
+def _new_keys(masters: Sequence[NodeView]) -> Iterator[tuple[str, str]]:
+    for view in masters:
+        baseline = baseline_of(view.observation)
+        before = baseline and baseline.observation.nodes.get(view.name)
+        for use, keys in view.facts.keys.items():
+            if before and keys and before.keys.get(use) not in (None, [], keys):
+                yield operations.ROTATION, f"{view.name} has new keys, as in a rotation"
 
 
 def _healthy_texts(observation: Observation) -> Iterator[tuple[tuple[str, str], str]]:

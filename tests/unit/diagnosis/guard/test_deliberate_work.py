@@ -336,7 +336,25 @@ def test_exception_does_not_bypass_a_later_rule_that_has_dropped_nothing():
 
 def test_kubelet_of_a_fenced_node_is_not_restarted():
     recording = load("kubeadm-cluster-dns-wrong")
-    taint = {"key": "node.kubernetes.io/out-of-service", "effect": "NoExecute"}
+    taint = {"key": "example.com/fenced", "effect": "NoExecute"}
     for node in recording.observation["api"]["nodes"].values():
         node["taints"].append(taint)
     assert outcome(recording)[0] == ""
+
+
+@pytest.mark.parametrize(("unit", "state"), [("kubelet", "failed"), ("containerd", "inactive")])
+def test_member_is_not_started_through_its_kubelet_or_runtime(unit, state):
+    recording = load()
+    for name in (unit, ETCD):
+        recording.observation["nodes"]["m1"]["components"][name].update(process=None, log=[])
+    recording.observation["nodes"]["m1"]["components"][unit]["unit"]["ActiveState"] = state
+    assert outcome(recording)[0] == ""
+
+
+def test_restart_does_not_load_another_edit_of_a_config_map():
+    recording = load("kubeadm-all-clusterrolebindings-deleted")
+    assert "rollout restart daemonset/kube-proxy" in outcome(recording)[0]
+    objects = recording.observation["api"]["objects"]
+    config = next(obj for obj in objects if obj["name"] == "configmap/kube-system/kube-proxy")
+    config.update(age=1, fields=[["data.config.conf", "mode: iptables", "mode: ipvs"]])
+    assert "rollout restart daemonset/kube-proxy" not in outcome(recording)[0]

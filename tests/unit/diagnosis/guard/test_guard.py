@@ -288,3 +288,13 @@ def test_component_is_not_started_with_an_untried_setting_for_its_data():
 def test_no_file_is_written_with_force_new_cluster():
     path, text = "/etc/kubernetes/manifests/etcd.yaml", "- --force-new-cluster=true"
     assert "--force-new-cluster" in objection(Effect(Verb.CREATE, Target.FILE, path, after=text))
+
+
+@pytest.mark.parametrize(("line", "is_accepted"), [("- --v=4", False), ("{{ x", True)])
+def test_restored_file_may_lose_an_invalid_line_but_no_setting(line, is_accepted):
+    assert (not objection(edit(line, "", verb=Verb.REPLACE), is_proven=True)) == is_accepted
+
+
+def test_api_server_is_not_restarted_during_a_rotation():
+    rotating = replace(HEALTHY, operations={"rotation-in-progress": "m1 has new keys"})
+    assert "new keys" in objection(restart("kube-apiserver"), situation=rotating)
