@@ -77,8 +77,8 @@ def test_pasted_commands_repair_an_accident_and_keep_the_data(accident, clean_la
     output = "".join(operator.paste(script).err for script in scripts)
     until(lambda: not operator.run("status", "--strict").code, 360, "the cluster is healthy")
     # After an outage of the API, a client can take a minute to watch it again.
-    if lab.run("verify", code=None).code:
-        lab.verified()
+    remaining = accident.get("still_fails", [])
+    assert any(failed_checks(lab) == remaining for _ in range(2)), lab.run("verify", code=None)
     template = "--template={{.data.a | base64decode}}"
     assert lab.kubectl("get", "secret", "earlier", template).out == "kept"
     if accident["id"] in UNDONE:
@@ -87,6 +87,11 @@ def test_pasted_commands_repair_an_accident_and_keep_the_data(accident, clean_la
         for node, line in reversed(undo_commands):
             lab.script(node, line)
         until(lambda: is_named(accident, operator), 180, "the cause is named again")
+
+
+def failed_checks(lab):
+    rows = lab.run("verify", "--json", code=None).data["results"]
+    return [row["id"] for row in rows if row["failure"]]
 
 
 def is_named(accident, operator):

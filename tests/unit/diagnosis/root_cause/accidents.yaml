@@ -4,8 +4,9 @@
 # as $M1 hold the nodes' addresses. A step with `inject` applies a fault of scenarios/faults/, and
 # runs like a scenario's script. `confirm` succeeds once the accident is in effect. `expect` must
 # match the first cause with its evidence or, if there is none, a note. `repair` is `none` if no
-# commands are printed, or `verify` if only that command prints them. An accident whose ID starts with
-# `kubeadm-` needs a stock lab, and is diagnosed over SSH.
+# commands are printed, or `verify` if only that command prints them. `still_fails` lists the checks
+# that need more than the failed requests, which are all that a repair may allow. An accident whose ID
+# starts with `kubeadm-` needs a stock lab, and is diagnosed over SSH.
 - id: restore-on-one-of-three
   repair: none
   source: a trial of labtool 0.2.0
@@ -1358,6 +1359,7 @@
   cause: HAProxy's health checks on lb1 lack check-ssl, so it marks all healthy API servers down.
   expect: health checks that /etc/haproxy/haproxy.cfg on lb1
 - id: kubeadm-etcd-peer-port-blocked
+  still_fails: [V-ETCD-HASH]  # only `verify` connects to the other members' client ports
   source: https://github.com/kubernetes/kubeadm/issues/2506
   story: Ports were closed on the interface that etcd members use to reach each other.
   lab: 3-master-1-worker
