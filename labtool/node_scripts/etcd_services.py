@@ -18,6 +18,7 @@ from labtool.node_scripts.config_redaction import redact_file
 from labtool.node_scripts.etcd_probe import processes
 from labtool.node_scripts.helpers import command_output, pem_certificates, read_text
 from labtool.node_scripts.unit_commands import unit_command
+from labtool.node_scripts.units import STOPPED_UNITS
 
 # Next to the kubelet's directory, this one holds the manifests of the pods that were stopped.
 STOPPED = "labtool-stopped"
@@ -92,6 +93,15 @@ def credentials(paths: list[str], authorities: list[str]) -> dict[str, Any]:
             keys[command_output(*argv).strip()] = str(file)
     pems = {path: "\n".join(pem_certificates(read_text(path))) for path in paths + authorities}
     return {"certificates": pems, "keys": keys}
+
+
+def stops() -> dict[str, Any]:
+    """Return the facts that tell who has stopped a component."""
+    kubelet = command_output("systemctl", "show", "--property=ActiveState", "kubelet", timeout=5)
+    return {
+        "stopped_by_runbook": [file.name for file in Path(STOPPED_UNITS).glob("*")],
+        "is_kubelet_stopped": "ActiveState=inactive" in kubelet,
+    }
 
 
 def digest(paths: list[str]) -> str:

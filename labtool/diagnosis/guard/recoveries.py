@@ -10,7 +10,10 @@ from packaging.version import Version
 from labtool.diagnosis.facts.model import ETCD
 from labtool.diagnosis.guard import rules
 from labtool.diagnosis.guard.situation import Situation
-from labtool.diagnosis.plans.effects import Proposal, Target, Verb
+from labtool.diagnosis.plans.effects import Effect, Proposal, Target, Verb
+from labtool.model.spec.quorum import quorum_size
+
+_JOIN = (Verb.CREATE, Target.ETCD_MEMBER)
 
 
 def keeps_cluster_version(proposal: Proposal, _situation: Situation) -> Iterator[str]:
@@ -43,7 +46,7 @@ def edits_only_known_settings(proposal: Proposal, _situation: Situation) -> Iter
             yield f"a recovery may not set {effect.field} to {effect.after} on {effect.node}"
 
 
-def pauses_only_spare_members(proposal: Proposal, situation: Situation) -> Iterator[str]:
+def _pauses_only_spare_members(proposal: Proposal, situation: Situation) -> Iterator[str]:
     """Count a defragmentation as a restart, because the member does not respond meanwhile."""
     effects = [
         replace(x, verb=Verb.RESTART, target=Target.COMPONENT, name=ETCD)
@@ -57,4 +60,35 @@ def pauses_only_spare_members(proposal: Proposal, situation: Situation) -> Itera
         yield "etcd would lose its quorum while a member is defragmented"
 
 
-RULES = (keeps_cluster_version, edits_only_known_settings, pauses_only_spare_members)
+def counts_only_proven_votes(proposal: Proposal, situation: Situation) -> Iterator[str]:
+    """Count no vote for a restarted member that had none, until a block has waited for it."""
+    proven = set(situation.serving)
+    effects: list[Effect] = []
+    for effect in proposal.effects:
+        if effect.field == "vote" or (effect.verb, effect.target) == _JOIN:
+            proven.add(effect.node)
+            effects.append(replace(effect, verb=Verb.CREATE))
+        elif (effect.verb, effect.name) == (Verb.RESTART, ETCD) and effect.node not in proven:
+            effects.append(replace(effect, verb=Verb.STOP))
+        elif effect.field != "defragment" or effect.node in proven:
+            effects.append(effect)
+    for rule in (rules.keeps_quorum, _pauses_only_spare_members):
+        yield from rule(replace(proposal, effects=effects), situation)
+
+
+def adds_no_root_while_serving(proposal: Proposal, situation: Situation) -> Iterator[str]:
+    """Create a CA only as the last resort. Its key may be kept elsewhere on purpose."""
+    serves = len(situation.serving & situation.voters) >= quorum_size(len(situation.voters))
+    if serves and any(effect.target is Target.CREDENTIAL for effect in proposal.effects):
+        yield (
+            "etcd still has a quorum, and would have to trust a new CA: issue the expired "
+            "certificates with your own CA, or put its key next to it as ca.key"
+        )
+
+
+RULES = (
+    keeps_cluster_version,
+    edits_only_known_settings,
+    adds_no_root_while_serving,
+    counts_only_proven_votes,
+)

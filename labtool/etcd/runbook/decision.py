@@ -85,8 +85,8 @@ class Decision:
 
     @property
     def stopped_clients(self) -> list[str]:
-        """The nodes whose API server was stopped, for example by an unfinished runbook."""
-        return [n.name for n in self.nodes if n.running(API) and n.running(API)[0].is_stopped]
+        """The nodes whose API server was stopped by an unfinished runbook."""
+        return [n.name for n in self.nodes if n.should_serve_api and n.running(API)[0].is_stopped]
 
     @property
     def first(self) -> Member:
@@ -106,10 +106,34 @@ def decide(nodes: Sequence[Node], absent: Sequence[Absent], request: Request) ->
     Raises:
         LabtoolError: the user must first confirm, choose or correct something.
     """
+    decision = _select(nodes, absent, request)
+    if decision.action is not Action.ADVANCE:
+        _require_running_versions(decision.members)
+    return decision
+
+
+def _require_running_versions(members: Sequence[Member]) -> None:
+    """A package can replace the binary of a running member, so that any start changes it."""
+    for member in members:
+        running, installed = map(known_bugs.release, (member.running_version, member.version))
+        if not (running and installed) or running == installed:
+            continue
+        # A pod's tools can be those of its node, which have only the same minor version.
+        if not member.node.etcd.manifest or minor(running) != minor(installed):
+            raise LabtoolError(
+                f"{member.name} runs etcd {running}, but would start etcd {installed}, and a "
+                "recovery must not change the version",
+                next_step=f"install etcd {running} again on each such member, or finish the "
+                "change of version; then run this command again",
+            )
+
+
+def _select(nodes: Sequence[Node], absent: Sequence[Absent], request: Request) -> Decision:
     survey = Survey(request.work_dir)
     members = survey.members(nodes)
     _check_request(members, absent, request)
     ties.require_one_cluster(members, nodes)
+    ties.require_wanted(members, nodes, {*request.replace, request.use or ""})
     decision = Decision(Action.ADVANCE, request, nodes, members, absent)
     # Expired certificates hide the state of the data, and would also stop a restored cluster.
     if renewal.expired(nodes):
@@ -152,18 +176,12 @@ def _needs_copies(members: Sequence[Member], request: Request) -> bool:
     return not (is_healthy and choices.are_consistent(members))
 
 
-def _is_on(entry: responses.Member, member: Member) -> bool:
-    etcd = member.node.etcd
-    has_url = bool(endpoints(*entry.peer_urls) & endpoints(*etcd.peer_urls))
-    return has_url or entry.id == member.id or entry.name == etcd.flags["name"]
-
-
 def unobserved(source: Source | None, members: Sequence[Member]) -> list[responses.Member]:
     """Return the listed members that have started, but were not found on any node."""
     is_current = isinstance(source, Member) and choices.has_majority(source, members)
     witnesses = [source] if is_current and isinstance(source, Member) else members
     entries = {entry.peer_urls: entry for m in witnesses for entry in m.listed.values()}
-    return [e for e in entries.values() if e.name and not any(_is_on(e, m) for m in members)]
+    return [e for e in entries.values() if e.name and not any(ties.is_on(e, m) for m in members)]
 
 
 def _require_confirmation(

@@ -107,6 +107,7 @@ def _variables(decision: Decision, node: Node) -> dict[str, shell.Value]:
         loses_data = decision.action is Action.REBUILD or member.name in decision.replaced
         database = source.copy if source and source.copy else member.files["database"]
         values |= {
+            "etcd_version": member.version,
             "was_down": "yes" if loses_data and not member.has_quorum else "no",
             "quota": raised_quota(decision, member) or node.etcd.quota,
             "database_mib": database.get("size", 0) // MIB,

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Container, Iterable
 from dataclasses import replace
 
 from labtool.clients.nodes.services import API, ETCD
@@ -46,8 +46,11 @@ def _stop_and_preserve(node: Node) -> list[Effect]:
     return [*clients, *stop, *on_data(Verb.CREATE, [node]), *stop_forcing([node])]
 
 
-def restart(nodes: Iterable[Node]) -> list[Effect]:
-    """Return the effects of preserving each member's data during a restart, one at a time."""
+def restart(nodes: Iterable[Node], awaited: Container[str] = ()) -> list[Effect]:
+    """Return the effects of preserving each member's data during a restart, one at a time.
+
+    The blocks of the `awaited` nodes end only once their member votes.
+    """
     return [
         effect
         for node in nodes
@@ -55,9 +58,14 @@ def restart(nodes: Iterable[Node]) -> list[Effect]:
             *on_data(Verb.CREATE, [node]),
             *stop_forcing([node]),
             *on_components(Verb.RESTART, ETCD, [node]),
+            *([_vote(node)] if node.name in awaited else []),
             *on_components(Verb.RESTART, API, [node] if node.is_stacked else []),
         )
     ]
+
+
+def _vote(node: Node) -> Effect:
+    return Effect(Verb.READ, Target.ETCD_MEMBER, node.name, node.name, "vote")
 
 
 def join(nodes: Iterable[Node]) -> list[Effect]:

@@ -10,6 +10,7 @@ from labtool.etcd.runbook import choices, renewal
 from labtool.etcd.runbook.choices import Backup
 from labtool.etcd.runbook.decision import Action, Decision, raised_quota
 from labtool.etcd.runbook.survey import Member
+from labtool.model.plan.components import CONTROL_PLANE
 from labtool.operations.etcd.quantities import format_size
 from labtool.provision.providers import join_names
 
@@ -123,6 +124,9 @@ def _host_notes(decision: Decision) -> Iterator[str]:
                 "stop and start it together with the others."
             )
     for node in decision.nodes:
+        for service in node.running(*CONTROL_PLANE):
+            if service not in node.control_plane:
+                yield f"{service.name} on {node.name} is stopped. This runbook does not start it."
         for etcd in node.other_members:
             yield f"{etcd.name} on {node.name} is not the main etcd, and is left alone."
     if not any(node.running(API) for node in decision.nodes):

@@ -398,6 +398,12 @@ nth_certificate() {
     awk -v wanted="$2" '/BEGIN CERTIFICATE/ { count++ } count == wanted' "$1" | openssl x509
 }
 
+# require_certificates FILE SHA256: the file is as labtool saw it, unless this runbook has replaced it.
+require_certificates() {
+    [ -e "files$1" ] || [[ $(sed -n '/BEGIN CERTIFICATE/,/END CERTIFICATE/p' "$1" | tr -d '[:space:]' | sha256sum) = "$2"* ]] ||
+        fail "$1 has changed; write a new runbook"
+}
+
 # install_certificate FILE NEW [NUMBER]: put NEW first in FILE, and drop the certificate that it renews.
 install_certificate() {
     local original=files$1

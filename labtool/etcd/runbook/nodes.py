@@ -29,7 +29,7 @@ class Node:
 
     Attributes:
         login: the command with which the user runs another there, as root.
-        facts: the result of etcd_services.services.
+        facts: the result of etcd_services.services and etcd_services.stops.
         certificates: the content of etcd's and its clients' certificate files, by path.
         ca_keys: the path of each CA's private key, by its public key.
         other_members: the pods and units of other etcd clusters.
@@ -53,11 +53,31 @@ class Node:
     def etcd(self) -> Service:
         return self.running(ETCD)[0]
 
+    def was_stopped_by_hand(self, service: Service) -> bool:
+        """Return whether someone stopped a unit or a pod's kubelet, and no runbook did."""
+        if service.manifest:
+            return not service.is_stopped and bool(self.facts.get("is_kubelet_stopped"))
+        return service.is_stopped and service.name not in self.facts.get("stopped_by_runbook", ())
+
+    @property
+    def control_plane(self) -> list[Service]:
+        """The components that a runbook stops and starts. A unit stopped by hand stays so."""
+        services = self.running(*CONTROL_PLANE)
+        return [s for s in services if s.manifest or not self.was_stopped_by_hand(s)]
+
+    @property
+    def should_serve_api(self) -> bool:
+        return any(service.component == API for service in self.control_plane)
+
     @property
     def is_stacked(self) -> bool:
         """Whether its member is a static pod, and the only one that its API server uses."""
         servers = [split(api.flags.get("etcd-servers", "")) for api in self.running(API)]
-        return bool(self.etcd.manifest) and any(len(urls) == 1 for urls in servers)
+        return (
+            bool(self.etcd.manifest)
+            and self.should_serve_api
+            and any(len(urls) == 1 for urls in servers)
+        )
 
     @property
     def api_url(self) -> str:
@@ -123,7 +143,8 @@ def read(name: str, python: Python, login: Sequence[str]) -> Node:
             raise LabtoolError(
                 f"etcd's configuration {service.settings.config_file} is missing or invalid"
             )
-    return Node(name, python, login, host.facts, tuple(host.definitions))
+    facts = {**host.facts, **call(python, etcd_services.stops)}
+    return Node(name, python, login, facts, tuple(host.definitions))
 
 
 def with_main_member(node: Node, api_servers: Sequence[Mapping[str, str]]) -> Node:

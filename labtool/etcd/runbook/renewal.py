@@ -5,10 +5,11 @@ A certificate keeps its key and names, so no private key leaves its node.
 
 from __future__ import annotations
 
+import hashlib
 import posixpath
 import time
 from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Container, Sequence
 from dataclasses import dataclass, field
 from itertools import pairwise
 
@@ -120,6 +121,13 @@ def has_expired_for_peers(node: Node) -> bool:
 def _require_only_authority(issuer: Issuer, nodes: Sequence[Node]) -> None:
     """Renew or replace a CA only if it is etcd's alone, and no other is taking its place."""
     problem = "has expired" if issuer.key else "has no key on any node"
+    if issuer.certificate.issuer != issuer.certificate.subject:
+        raise LabtoolError(
+            f"etcd's CA {problem}, and is an intermediate CA, which must not become a root",
+            cause=f"Its issuer is {issuer.certificate.issuer.rfc4514_string()}.",
+            next_step="renew the expired certificates with their own issuers, and run this "
+            "command again",
+        )
     paths = {path for node in nodes for path in issuer.files(node)}
     key = issuer.certificate.public_key()
     for node in nodes:
@@ -190,7 +198,6 @@ class _Commands:
         self.files: dict[str, list[str]] = defaultdict(list)
         self.new_keys: list[Effect] = []
         self.sent: list[Effect] = []
-        self.from_new_ca: set[tuple[str, str]] = set()
 
     def add(self, issuer: Issuer, name: str) -> None:
         """Renew a CA if necessary, and then its certificates."""
@@ -221,8 +228,6 @@ class _Commands:
                 (node, ("receive", result)),
             )
             self._install(node, leaf, result, 1)
-            if not issuer.key:
-                self.from_new_ca.add((node.name, leaf))
 
     def _leaves(self, issuer: Issuer) -> list[tuple[Node, str]]:
         if issuer.key or not issuer.has_expired:
@@ -261,6 +266,9 @@ class _Commands:
 
     def _install(self, node: Node, path: str, file: str, position: int) -> None:
         line = shell.command("install_certificate", path, file, str(position))
+        pem = b"".join(item.public_bytes(Encoding.PEM) for item in node.certificates[path])
+        digest = hashlib.sha256(b"".join(pem.split())).hexdigest()[:16]
+        self.install[node.name].insert(0, shell.command("require_certificates", path, digest))
         self.install[node.name].append(line)
         self.files[node.name].append(path)
 
@@ -278,13 +286,13 @@ def _joined(lines: dict[str, list[str]]) -> dict[str, str]:
     return {name: "\n".join(dict.fromkeys(own)) for name, own in lines.items()}
 
 
-def _restart(node: Node) -> str:
+def _restart(node: Node, awaited: Container[str]) -> str:
     steps = ("require_files", "keep_quorum", "note_quorum", *stop_steps(node), *start_steps(node))
-    return shell.step(*steps)
+    return shell.step(*steps, *(["await_quorum"] if node.name in awaited else []))
 
 
-def procedure(nodes: Sequence[Node], directory: str) -> Procedure:
-    """Return the stages that renew all expired certificates."""
+def procedure(nodes: Sequence[Node], directory: str, awaited: Container[str]) -> Procedure:
+    """Return the stages that renew all expired certificates. `awaited` members must vote again."""
     commands = _Commands(nodes, directory)
     issuers = expired(nodes)
     for number, issuer in enumerate(issuers, 1):
@@ -297,21 +305,8 @@ def procedure(nodes: Sequence[Node], directory: str) -> Procedure:
     clients = [
         node
         for node in changed
-        if node.uses(API, commands.files[node.name]) or (node in restarted and node.running(API))
-    ]
-    # Its peers load a new CA only when they restart, so such a member does not vote until then.
-    rejected = {
-        node.name
-        for node in restarted
-        if len(members) > 1
-        and any((node.name, path) in commands.from_new_ca for path in node.peer_certificates)
-    }
-    restarts = [
-        effect
-        for node in restarted
-        for effect in (effects.stop_and_preserve if node.name in rejected else effects.restart)(
-            [node]
-        )
+        if node.should_serve_api
+        and (node in restarted or node.uses(API, commands.files[node.name]))
     ]
     edits = [
         Effect(Verb.REPLACE, Target.FILE, path, node.name)
@@ -337,8 +332,8 @@ def procedure(nodes: Sequence[Node], directory: str) -> Procedure:
         Stage(
             "Preserve the data, and restart etcd",
             "Each member keeps its data.",
-            {node.name: _restart(node) for node in restarted},
-            restarts,
+            {node.name: _restart(node, awaited) for node in restarted},
+            effects.restart(restarted, awaited),
         ),
         Stage(
             "Check etcd",
@@ -375,6 +370,6 @@ def _undo(node: Node, files: Sequence[str]) -> str:
     lines = [shell.step("put_back_files", files=files)]
     if node.running(ETCD) and not node.etcd.is_stopped:
         lines.append(start_member_as_before(node))
-    if node.running(API):
+    if node.should_serve_api:
         lines.append(start_clients_as_before(node))
     return "\n".join(lines)

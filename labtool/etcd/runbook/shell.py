@@ -13,7 +13,6 @@ from pathlib import Path
 from labtool.clients.nodes.services import API, ETCD, Service
 from labtool.console import shell_word
 from labtool.etcd.runbook.nodes import Node
-from labtool.model.plan.components import CONTROL_PLANE
 from labtool.model.plan.etcd_urls import endpoints
 from labtool.node_scripts import etcd_wal
 
@@ -92,7 +91,7 @@ def settings(node: Node, overrides: Mapping[str, Value]) -> str:
             "api_address": addresses([node.api_url]),
             "admin_kubeconfig": _ADMIN_KUBECONFIG,
         }
-        controls += _controls("control_plane", node.running(*CONTROL_PLANE))
+        controls += _controls("control_plane", node.control_plane)
         tools.append("curl")
     if any(service.manifest for service in node.services):
         tools.append("crictl")
@@ -147,7 +146,8 @@ def _controls(name: str, services: Sequence[Service]) -> list[str]:
     if units := [service.name for service in services if not service.manifest]:
         stop.append(command("stop_units", *units))
         start.append(command("start_units", *units))
-    return [f"stop_{name}() {{ {'; '.join(stop)}; }}", f"start_{name}() {{ {'; '.join(start)}; }}"]
+    bodies = {"stop": "; ".join(stop), "start": "; ".join(start)}
+    return [f"{verb}_{name}() {{ {body or ':'}; }}" for verb, body in bodies.items()]
 
 
 def standalone(node: Node, commands: str) -> str:

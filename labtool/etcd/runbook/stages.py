@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import hashlib
 import posixpath
-from collections.abc import Iterable, Sequence
+from collections.abc import Container, Iterable, Sequence
 from dataclasses import replace
 
 from labtool.clients.nodes.services import API, ETCD
@@ -38,7 +38,7 @@ from labtool.operations.etcd.backup.restore_state import bump_above
 def procedure(decision: Decision, directory: str) -> Procedure:
     """Return the stages for a decision. Each node keeps its files below `directory`."""
     if decision.action is Action.RENEW:
-        return renewal.procedure(decision.nodes, directory)
+        return renewal.procedure(decision.nodes, directory, _absent_voters(decision))
     if decision.action is Action.REPAIR:
         return _repair(decision)
     return _rebuild(decision, directory)
@@ -49,7 +49,14 @@ def _nodes(members: Iterable[Member]) -> list[Node]:
 
 
 def _api_nodes(decision: Decision) -> list[Node]:
-    return [node for node in decision.nodes if node.running(API)]
+    return [node for node in decision.nodes if node.should_serve_api]
+
+
+def _absent_voters(decision: Decision) -> set[str]:
+    """Return the nodes whose member can rejoin an existing quorum, so that a block can wait."""
+    serving = [m for m in decision.members if m.has_quorum and m.shares_history(decision.first)]
+    voters = serving[0].voters if serving else []
+    return {m.name for m in decision.members if m.id in voters and not m.has_quorum}
 
 
 def _remote(urls: Iterable[str], member: Member) -> list[str]:
@@ -123,7 +130,7 @@ def _free_space(decision: Decision, members: Sequence[Member]) -> list[Stage]:
         Stage(
             "Defragment",
             "One node at a time, because each member pauses meanwhile.",
-            on_each(_nodes(members), "defragment"),
+            on_each(_nodes(members), "keep_quorum", "defragment"),
             effects.defragment(_nodes(members)),
         ),
     ]
@@ -175,12 +182,12 @@ def _start_as_before(members: Iterable[Member], clients: Iterable[Node]) -> list
     ]
 
 
-def _restart(decision: Decision, member: Member, *, is_rolling: bool) -> str:
-    before = "require_all_members" if is_rolling else "keep_quorum"
+def _restart(decision: Decision, member: Member, awaited: Container[str] = ()) -> str:
+    wait = ["await_quorum"] if member.name in awaited else []
     parts = [
-        shell.step(before, "require_files", "note_quorum"),
+        shell.step("keep_quorum", "require_files", "note_quorum"),
         _stop(decision, member),
-        shell.step(*start_steps(member.node)),
+        shell.step(*start_steps(member.node), *wait),
     ]
     return "\n".join(parts)
 
@@ -203,18 +210,18 @@ def _repair(decision: Decision) -> Procedure:
     )
     # A member to replace stops first, so that no other copies its data, unless it has to vote.
     are_needed = _quorum_needs(replaced, decision)
-    wait = "\n" + shell.step("await_quorum") if are_needed else ""
+    awaited = _absent_voters(decision) if are_needed or rolling or decision.quota else set()
     restart = Stage(
         "Preserve the data, and restart etcd",
         "A member waits for the others, so a later stage checks the quorum.",
-        {member.name: _restart(decision, member, is_rolling=False) + wait for member in down},
-        [*_quotas(decision, down), *effects.restart(_nodes(down))],
+        {member.name: _restart(decision, member, awaited) for member in down},
+        [*_quotas(decision, down), *effects.restart(_nodes(down), awaited)],
     )
     corrections = [
         Stage(
             "Correct etcd's settings",
             "One node at a time, because each member restarts.",
-            {member.name: _restart(decision, member, is_rolling=True) for member in rolling},
+            {member.name: _restart(decision, member) for member in rolling},
             [*_quotas(decision, rolling), *effects.restart(_nodes(rolling))],
         ),
         *_free_space(decision, decision.members),
@@ -351,13 +358,14 @@ def _rebuild(decision: Decision, directory: str) -> Procedure:
     is_from_member = decision.source is first
     peers = [url for member in decision.members for url in member.node.etcd.peer_urls]
     gone = [url for e in unobserved(decision.source, decision.members) for url in e.peer_urls]
-    servers = [node.api_url for node in clients]
+    all_clients = [node for node in decision.nodes if node.running(API)]
+    servers = [node.api_url for node in all_clients]
     stopped = _remote([*peers, *gone, *servers], first)
     stop_clients = Stage(
         "Stop the control plane",
         "Pods keep running. If etcd has other clients, stop them too.",
-        {node.name: _stop_clients(node) for node in clients},
-        effects.on_components(Verb.STOP, API, clients),
+        {node.name: _stop_clients(node) for node in all_clients},
+        effects.on_components(Verb.STOP, API, all_clients),
     )
     stop_members = Stage(
         "Stop etcd, and preserve every data directory",

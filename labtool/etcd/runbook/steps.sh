@@ -15,6 +15,7 @@ require_current() {
     [ "$(date +%s)" -lt "$expires" ] || fail "this runbook is more than a day old; write a new one"
     [[ $(cat /dev/null "${settings_files[@]}" 2>/dev/null | sha256sum || true) = "$settings_digest"* ]] ||
         fail "etcd's settings have changed; write a new runbook"
+    [ -z "$data_dir" ] || grep -qxF "etcd Version: $etcd_version" version.out || fail "another etcd was installed; write a new runbook"
 }
 
 require_same_settings() {
@@ -162,10 +163,6 @@ start_member() {
     set_owner
     start_etcd
     retry 300 "etcd did not start; read: $log_command" is_listening "$peer_address"
-}
-
-require_all_members() {
-    once retry 60 "another member is down, so this one must not stop" ctl endpoint status --cluster
 }
 
 # The guard knows only the members that served when the runbook was written.
@@ -343,6 +340,14 @@ survey_status() {
     if [ ! -e quorum.out ]; then
         grep -soE '(x509|tls): [^"\\]*|permission denied|user name is empty' status.log | head -n 1 >rejection.out || true
         bash -c "$log_command" 2>&1 | grep -oE "$fatal_errors" | tail -n 1 >fatal.out || true
+    fi
+}
+
+# A member that rejects etcdctl does not report its version.
+survey_process() {
+    pid=$(systemctl show --property=MainPID "$unit" | sed -n 's/^MainPID=//p') || true
+    if [[ $(readlink "/proc/${pid:-0}/exe") =~ /etcd( \(deleted\))?$ ]]; then
+        "/proc/$pid/exe" --version | sed -n 's/^etcd Version: //p' >running.out || true
     fi
 }
 

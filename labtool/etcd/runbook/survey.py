@@ -67,6 +67,11 @@ class Member:
         return str(self.outputs["version"].split()[2])
 
     @property
+    def running_version(self) -> str:
+        """The version of its process, or "" if unknown. `version` is that of the next start."""
+        return self.status.version if self.status else str(self.outputs.get("running", ""))
+
+    @property
     def is_learner(self) -> bool:
         return bool(self.status and self.status.learner)
 
@@ -232,7 +237,9 @@ class Survey:
         return dict(result)
 
     def _observe(self, node: Node) -> Member:
-        outputs = self._run(node, shell.step("survey_status", fatal_errors="|".join(_FATAL_ERRORS)))
+        steps = ["survey_status", *([] if node.etcd.manifest else ["survey_process"])]
+        commands = shell.step(*steps, fatal_errors="|".join(_FATAL_ERRORS), unit=node.etcd.name)
+        outputs = self._run(node, commands)
         files = call(node.python, node_data.read_files, node.etcd.data_dir, node.etcd.wal_dir)
         for other in node.other_members:
             files["nearby"].pop(f"{other.data_dir}/member/snap/db", None)

@@ -1,6 +1,7 @@
 """A runbook has commands only if the guard accepts all of its effects."""
 
 import json
+import subprocess
 import time
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
@@ -13,7 +14,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from labtool.clients.nodes.services import API, Service
 from labtool.diagnosis.plans.effects import Effect, Target, Verb
 from labtool.errors import LabtoolError
-from labtool.etcd.runbook import approval, decision, document, nodes, stages, ties
+from labtool.etcd.runbook import approval, decision, document, nodes, renewal, shell, stages, ties
 from labtool.etcd.runbook.decision import Action, Decision, Request
 from labtool.etcd.runbook.model import Procedure, Stage
 from labtool.etcd.runbook.survey import Member
@@ -132,7 +133,7 @@ def test_each_block_declares_what_its_commands_do(name):
 
 @pytest.mark.parametrize("name", RECOVERIES)
 def test_each_block_that_stops_a_member_first_checks_the_cluster_again(name):
-    checks = ("has_spare_vote", "endpoint status --cluster", "has a quorum again")
+    checks = ("has_spare_vote", "has a quorum again")
     blocks = [
         commands.partition("stop_member")[0]
         for stage in stages.procedure(RECOVERIES[name](), "/work").stages
@@ -208,9 +209,9 @@ def certificate(name, issuer=None, days=9):
     return builder.sign(signing_key, hashes.SHA256()), key
 
 
-def renewal_of(members, expired, *, has_key=True, other_cas=(), api=None):
+def renewal_of(members, expired, *, has_key=True, other_cas=(), api=None, authority=None):  # noqa: PLR0913
     """Return a renewal. `expired` has the names of the expired certificates, by node."""
-    authority = certificate("ca")
+    authority = authority or certificate("ca")
     form = serialization.Encoding.PEM, serialization.PublicFormat.SubjectPublicKeyInfo
     keys = {authority[1].public_key().public_bytes(*form).decode().strip(): "/ca.key"}
     flags = {"trusted-ca-file": "/pki/ca.crt", "cert-file": "/pki/server.crt", "key-file": "/a"}
@@ -250,10 +251,105 @@ def test_member_that_rejects_etcdctl_still_votes():
     [
         ("server", {"api": {"client-ca-file": "/pki/ca.crt"}}, "trusted for more than etcd"),
         ("server", {"other_cas": [certificate("new")[0]]}, "rotation"),
-        ("peer", {}, "would lose its quorum while its member on n2 restarts"),
+        ("peer", {}, "would have to trust a new CA"),
+        ("healthcheck-client", {}, "would have to trust a new CA"),
     ],
 )
 def test_new_ca_is_refused_where_a_renewal_with_the_key_is_safe(name, options, reason):
     assert approved_titles(renewal_of(cluster(3), {"n1": [name]}, **options))
     with pytest.raises(LabtoolError, match=reason):
         approved_titles(renewal_of(cluster(3), {"n1": [name]}, has_key=False, **options))
+
+
+@pytest.mark.parametrize("quota", [1, 3 << 30], ids=["defragment", "restart"])
+def test_restarted_member_counts_only_once_it_votes(quota):
+    recovery = replace(repair(cluster(3, down=["n3"])), quota=quota)
+    assert approved_titles(recovery)
+    procedure = stages.procedure(recovery, "/work")
+    by_title = {stage.title.split()[0]: stage for stage in procedure.stages}
+    assert by_title["Preserve"].commands["n3"].endswith("\nwait_for_quorum")
+    assert "has_spare_vote" in by_title["Defragment"].commands["n1"].partition(" defrag")[0]
+    hasty = [
+        replace(stage, effects=[x for x in stage.effects if x.field != "vote"])
+        for stage in procedure.stages
+    ]
+    with pytest.raises(LabtoolError, match="would lose its quorum"):
+        approval.require(recovery, replace(procedure, stages=hasty))
+
+
+def test_restart_does_not_load_a_staged_binary():
+    def running(version):
+        return [replace(m, outputs=m.outputs | {"running": version}) for m in cluster(1, ["n1"])]
+
+    decision._require_running_versions(running("3.6.4"))
+    with pytest.raises(LabtoolError, match=r"runs etcd 3\.5\.21, but would start etcd 3\.6\.4"):
+        decision._require_running_versions(running("3.5.21"))
+
+
+def stopped(member, component, **facts):
+    node = member.node
+    services = tuple(replace(s, is_stopped=s.component == component) for s in node.services)
+    return replace(member, node=replace(node, services=services, facts=node.facts | facts))
+
+
+def test_retired_member_joins_only_if_it_is_named():
+    last = cluster(4, down=["n4"])[3]
+    members = [*cluster(3), stopped(last, "etcd")]
+    with pytest.raises(LabtoolError, match="n4 was stopped, and is not in the member list"):
+        ties.require_wanted(members, [], [])
+    ties.require_wanted(members, [], ["n4"])
+    for wanted in (last, stopped(last, "etcd", stopped_by_runbook=["etcd"])):
+        ties.require_wanted([*cluster(3), wanted], [], [])
+
+
+def test_learner_is_promoted_only_if_the_cluster_expects_it():
+    members = cluster(4, down=["n4"])
+    members[0].copy["members"][3]["isLearner"] = True
+    with pytest.raises(LabtoolError, match="n4 is a learner"):
+        ties.require_wanted(members, [], [])
+    members[0] = with_flags(members[0], {"initial-cluster": "n4=http://n4:2380"})
+    ties.require_wanted(members, [], [])
+
+
+@pytest.mark.parametrize("by_runbook", [[], [API]])
+@pytest.mark.parametrize("plan", [repair, lambda members: start(Action.REBUILD, members)])
+def test_only_a_unit_that_a_runbook_stopped_is_started(plan, by_runbook):
+    first, second, third = cluster(3, down=["n3"])
+    recovery = plan([first, stopped(second, API, stopped_by_runbook=by_runbook), third])
+    assert approved_titles(recovery)
+    blocks = [s.commands.get("n2", "") for s in stages.procedure(recovery, "/work").stages]
+    assert ("start_control_plane" in "".join(blocks)) == bool(by_runbook)
+
+
+def test_separate_members_are_one_cluster_only_with_a_common_ca():
+    def alone(member, authority):
+        member = with_flags(
+            member, {"trusted-ca-file": "/ca"}, {"etcd-servers": "http://localhost:2379"}
+        )
+        node = replace(member.node, certificates={"/ca": [authority]})
+        return replace(member, node=node, copy=None, files={**member.files, "database": {}})
+
+    ours, theirs = certificate("ours")[0], certificate("theirs")[0]
+    first, second = cluster(2)
+    members = [alone(first, ours), alone(second, ours)]
+    ties.require_one_cluster(members, [member.node for member in members])
+    members[1] = alone(second, theirs)
+    with pytest.raises(LabtoolError, match="n2 may belong to another cluster"):
+        ties.require_one_cluster(members, [member.node for member in members])
+
+
+def test_intermediate_does_not_become_a_root():
+    intermediate = certificate("etcd", certificate("root"), days=-1)
+    with pytest.raises(LabtoolError, match="must not become a root"):
+        approved_titles(renewal_of(cluster(3), {}, authority=intermediate))
+
+
+def test_certificate_that_has_changed_since_is_not_replaced(tmp_path):
+    node = renewal_of(cluster(1), {"n1": ["server"]}).nodes[0]
+    install = next(s for s in renewal.procedure([node], "/work", ()).stages if "Install" in s.title)
+    check = install.commands["n1"].splitlines()[0].replace("/pki/", "")
+    for name, code in (("server", 0), ("peer", 1)):
+        pem = node.certificates[f"/pki/{name}.crt"][0].public_bytes(serialization.Encoding.PEM)
+        (tmp_path / "server.crt").write_bytes(b"A comment\n" + pem.replace(b"\n", b"\r\n"))
+        argv = ["bash", "-c", f"{shell.functions(check)}\n{check}"]
+        assert subprocess.run(argv, cwd=tmp_path, check=False).returncode == code
