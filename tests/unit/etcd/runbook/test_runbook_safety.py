@@ -178,7 +178,8 @@ def test_stopped_control_plane_of_a_healthy_etcd_is_started():
     members = [member(n, 9, quorum="yes", status=status % n) for n in (1, 2, 3)]
     api = Service(API, "api", {}, {}, (), is_stopped=True)
     assert repair(members).action == "advance"
-    assert repair(members, [nodes.Node("m1", None, (), {}, (api,))]).action == "repair"
+    facts = {"stopped_by_runbook": ["api"]}
+    assert repair(members, [nodes.Node("m1", None, (), facts, (api,))]).action == "repair"
 
 
 @pytest.mark.parametrize("first_size", [100, 480], ids=["in the value", "in the header"])
