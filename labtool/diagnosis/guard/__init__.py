@@ -19,6 +19,7 @@ _REPAIRS = (
     rules.leaves_operations_alone,
     rules.has_known_effects,
     rules.keeps_members,
+    rules.keeps_unobserved_quorum,
     rules.restarts_only_what_starts,
     rules.signs_for_verified_nodes,
     rules.opens_only_failed_flows,

@@ -6,7 +6,7 @@ import itertools
 import re
 from collections.abc import Iterator, Sequence
 
-from labtool.diagnosis.facts.model import DNS, KUBELET
+from labtool.diagnosis.facts.model import API, DNS, KUBELET
 from labtool.diagnosis.findings.model import Finding, Weight
 from labtool.diagnosis.findings.node_view import NodeView
 from labtool.diagnosis.findings.rules.cni_config import is_own
@@ -43,6 +43,9 @@ def harms(views: Sequence[NodeView], findings: Sequence[Finding]) -> _Harms:
     yield from _edited_cni_files(views, contents)
     yield from _pending_manifests(views)
     yield from _staged_config_maps(views, findings)
+    for role in (finding for finding in findings if finding.id == "default-role-changed"):
+        harm = f"an API server resets the default roles when it starts, and {role.what}"
+        yield from (((view.name, API), harm) for view in views if view.facts.process(API))
     for finding in filter(_matters_at_start, findings):
         for part in finding.parts:
             if (facts := observation.nodes.get(part.node)) and facts.process(part.component):

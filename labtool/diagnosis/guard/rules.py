@@ -12,6 +12,7 @@ from labtool.diagnosis.facts.model import API, CONTROLLER_MANAGER, ETCD
 from labtool.diagnosis.findings.rules.operations import RECOVERY, ROTATION, UPGRADE
 from labtool.diagnosis.guard.situation import FORCED, Situation
 from labtool.diagnosis.plans.effects import Effect, Proposal, Target, Verb
+from labtool.model.plan.components import CONTROL_PLANE
 from labtool.model.spec.quorum import quorum_size
 
 _CONFIGURATION = (
@@ -143,6 +144,9 @@ def _disturbed(effect: Effect, proposal: Proposal) -> Iterator[str]:
     is_rejected = effect.verb is Verb.CHANGE and proposal.refusal
     if _UPGRADED.search(effect.name) and effect.verb is not Verb.RESTART and not is_rejected:
         yield UPGRADE
+    corrects_rejected = proposal.refusal and any(e.verb is Verb.CHANGE for e in proposal.effects)
+    if effect.name in {*CONTROL_PLANE, ETCD} and not corrects_rejected:  # it may load a new image
+        yield UPGRADE
     loads_keys = effect.name in {API, CONTROLLER_MANAGER, ETCD}
     if loads_keys or effect.target is Target.CREDENTIAL or _TRUST.search(effect.name):
         yield ROTATION
@@ -170,6 +174,14 @@ def keeps_quorum(proposal: Proposal, situation: Situation) -> Iterator[str]:
             yield f"etcd would lose its quorum while its member on {effect.node} {action}"
         if is_restart:
             serving.add(effect.node)
+
+
+def keeps_unobserved_quorum(proposal: Proposal, situation: Situation) -> Iterator[str]:
+    """Restart no running member if one has a leader, although too few are known to serve."""
+    if 0 < len(situation.serving) < quorum_size(len(situation.voters)):
+        for effect in (effect for effect in proposal.effects if effect.node in situation.running):
+            if effect.name == ETCD or (effect.node, effect.name) in situation.member_runners:
+                yield f"etcd's quorum may depend on {effect.node}, so first check the other members"
 
 
 def _on_member(effect: Effect, situation: Situation) -> Effect:

@@ -18,7 +18,6 @@ from labtool.diagnosis.findings.rules.credentials import CAS, chain_of
 from labtool.diagnosis.guard import restarts
 from labtool.model.pki.x509_info import signed_by
 from labtool.model.plan.components import CONTROL_PLANE, RunsAs
-from labtool.model.spec.quorum import quorum_size
 
 _MAX_SKEW_SECONDS = 600
 FORCED = re.compile(r"""(?i)force.new.cluster(?![=: "']+false)""")
@@ -107,7 +106,7 @@ def observed(views: Sequence[NodeView], findings: Sequence[Finding]) -> Situatio
         control_plane=frozenset(node.name for node in topology.masters),
         etcd_members=frozenset(node.name for node in topology.etcd_members),
         voters=frozenset(cluster.voters),
-        serving=_serving(cluster),
+        serving=frozenset(name for name, status in cluster.statuses.items() if status.has_leader),
         verified=frozenset(view.name for view in views if _is_verified(view)),
         wrong_clocks=frozenset(view.name for view in views if _has_wrong_clock(view, times)),
         operations=dict((*_new_cas(masters), *_new_keys(masters)))
@@ -140,14 +139,6 @@ def observed(views: Sequence[NodeView], findings: Sequence[Finding]) -> Situatio
         },
         healthy=dict(_healthy_texts(observation)),
     )
-
-
-def _serving(cluster: etcd_clusters.Cluster) -> frozenset[str]:
-    """Return the members that have a leader. If one does, enough unobserved ones must too."""
-    seen = [name for name, status in cluster.statuses.items() if status.has_leader]
-    unseen = sorted({*cluster.voters} - {*cluster.statuses})
-    missing = quorum_size(len(cluster.voters)) - len(seen) if seen else 0
-    return frozenset((*seen, *unseen[: max(missing, 0)]))
 
 
 def _is_fenced(view: NodeView) -> bool:

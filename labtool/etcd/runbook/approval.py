@@ -28,8 +28,7 @@ def require(decision: Decision, procedure: Procedure) -> None:
         raise LabtoolError(
             f"labtool prints no runbook, because {reason}",
             cause=f"The rejected plan: {findings.summary(decision)}",
-            next_step="take a snapshot, and run this command again once all members have one "
-            "minor version, and there are enough of them for etcd to tolerate a failure",
+            next_step="take a snapshot, resolve this, and run this command again",
         )
 
 

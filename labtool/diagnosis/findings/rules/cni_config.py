@@ -39,9 +39,12 @@ def _defects(view: NodeView) -> Iterator[Finding]:
         what = f"the CNI configuration {in_use} on {view.name} {error}"
         yield _fault(view, "cni-config-invalid", what, in_use)
         return
-    yield from _wrong_extension(view, in_use, configuration)
-    yield from _missing_binary(view, in_use, configuration)
-    yield from _foreign_file(view, in_use, paths)
+    defects = [
+        *_wrong_extension(view, in_use, configuration),
+        *_missing_binary(view, in_use, configuration),
+    ]
+    # Another plugin's file must not be made to work.
+    yield from list(_foreign_file(view, in_use, paths)) or defects
 
 
 def _is_configuration(path: str) -> bool:

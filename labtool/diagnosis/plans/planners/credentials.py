@@ -28,6 +28,7 @@ _CERTIFICATES = (
     *("etcd/server", "etcd/peer", "etcd/healthcheck-client"),
 )
 _CA_FLAG = re.compile(r"(peer-)?trusted-ca-file|etcd-cafile|(requestheader-)?client-ca-file")
+_DAY = 24 * 3600
 _ADMIN = "/etc/kubernetes/admin.conf"
 # kubeadm's kubeconfigs, and the components that read them.
 _KUBECONFIGS = {
@@ -146,6 +147,11 @@ def _with_kubeadm(view: NodeView, path: str, *phase: str) -> Iterator[Item]:
     )
     if own := sorted({*trusted} - {f"{view.certificates_dir}/{name}" for name in CAS}):
         raise NoRepairError(f"{view.name} trusts {own[0]}, so decide which CA must sign {path}")
+    issuers = {own.subject for own in chain_of(view, f"{view.certificates_dir}/{ca}")}
+    for leaf in chain_of(view, file := _files(path)[0])[:1]:
+        age = view.facts.time - view.facts.certificates[file].get("modified", 0)
+        if issuers and leaf.issuer not in issuers and age > _DAY:
+            raise NoRepairError(f"another CA issued {file} long ago, so get a new one from that CA")
     if not _can_sign(view, ca):
         raise NoRepairError(f"{view.name} has no valid {ca} with its key, so it cannot sign {path}")
     yield actions.Issue(view.name, _files(path), phase, kubeadm.for_credentials(view))

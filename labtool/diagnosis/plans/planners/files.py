@@ -40,6 +40,7 @@ _COMMON_FILE = re.compile(
     r"/etc/containerd/config\.toml|/(etc|usr/lib)/systemd/system/[\w-]+\.service(\.d/[\w.-]+)?"
 )
 _OF_ONE_NODE = re.compile(rf"(?i)provider.?id|node.?labels|{re.escape(MARK)}")
+_SHARED_FLAG = re.compile(r"service-account|service-cluster|ca-file|cluster-signing|feature-gates")
 _PLUGIN = re.compile(r"/opt/cni/bin/\w[\w.-]*")
 _EDITS_ARE_LOST = "The restored file lacks any manual edit that it had."
 
@@ -243,7 +244,9 @@ def _with_kubeadm(view: NodeView, path: str) -> Iterator[Item]:
         return
     siblings = [view.components[other].where for other in CONTROL_PLANE if other != name]
     has_proxy = any(re.search(r"(?i)name: \w+_proxy", view.facts.text(other)) for other in siblings)
-    if has_proxy or _remains(view, path) is not None:
+    edits = (e for other in siblings for e in kubeadm_settings.edits_since_kubeadm(view, other))
+    is_customized = any(_SHARED_FLAG.search(edit.name) for edit in edits)
+    if has_proxy or is_customized or _remains(view, path) is not None:
         raise NoRepairError(f"kubeadm would not keep all settings of {path}, so edit it by hand")
     yield from _without_encryption(view, path, str(view.stored)) if name == API else ()
     yield actions.GenerateManifest(view.name, path, None, "", 0o600, name, kubeadm.exact(view))

@@ -238,8 +238,12 @@ def _only_quoted_items(edit: Finding, errors: str) -> Finding:
         return edit
     former = flag.value.split(",") if flag.value else []
     items = edit.actual.removeprefix(f"{flag.name}=").split(",")
-    words = re.findall(r"[\w/.-]*\w", errors)
-    kept = [item for item in items if item in former or item.partition("=")[0] not in words]
-    if not kept or kept == items or not {*former} <= {*kept}:
+    # An error may repeat the whole value before it names the item.
+    words = re.findall(r"[\w/.-]*\w", errors.replace(",".join(items), ""))
+    accused = {item.partition("=")[0] for item in items if item not in former} & {*words}
+    kept = [item for item in items if item.partition("=")[0] not in accused]
+    kept += [item for item in former if item.partition("=")[0] in accused]
+    lost = {item.partition("=")[0] for item in former} - {item.partition("=")[0] for item in items}
+    if lost or not (accused and kept):  # such as a misspelled item
         return edit
     return replace(edit, correction=Flag(flag.name, ",".join(kept)))

@@ -358,3 +358,28 @@ def test_restart_does_not_load_another_edit_of_a_config_map():
     config = next(obj for obj in objects if obj["name"] == "configmap/kube-system/kube-proxy")
     config.update(age=1, fields=[["data.config.conf", "mode: iptables", "mode: ipvs"]])
     assert "rollout restart daemonset/kube-proxy" not in outcome(recording)[0]
+
+
+def test_file_of_another_cni_plugin_is_not_made_to_work():
+    recording = load()
+    facts = recording.observation["nodes"]["m1"]
+    text = json.dumps({"cniVersion": "1.0.0", "name": "other", "plugins": [{"type": "bridge"}]})
+    facts["files"]["/etc/cni/net.d/10-containerd-net.conf"] = {"text": text, "modified": 0}
+    scripts, notes = outcome(recording)
+    assert (scripts, "cni-config-hidden" in notes) == ("", True)
+
+
+def test_manifest_is_not_generated_if_its_siblings_have_keys_that_kubeadm_does_not_know():
+    recording = load("kubeadm-only-api-server-manifest-deleted")
+    assert "phase control-plane" in outcome(recording)[0]
+    edit_manifest(recording, "m1", "kube-controller-manager", "/sa.key", "/new-sa.key")
+    assert "phase control-plane" not in outcome(recording)[0]
+
+
+def test_old_certificate_of_another_ca_is_not_replaced():
+    recording = load("kubeadm-apiserver-cert-lacks-lb")
+    for node in ("m1", "m2", "m3"):
+        files = recording.observation["nodes"][node]["certificates"]
+        other = files["/etc/kubernetes/pki/etcd/server.crt"]["pem"]
+        files["/etc/kubernetes/pki/apiserver.crt"].update(pem=other, modified=1)
+    assert outcome(recording)[0] == ""

@@ -298,3 +298,14 @@ def test_restored_file_may_lose_an_invalid_line_but_no_setting(line, is_accepted
 def test_api_server_is_not_restarted_during_a_rotation():
     rotating = replace(HEALTHY, operations={"rotation-in-progress": "m1 has new keys"})
     assert "new keys" in objection(restart("kube-apiserver"), situation=rotating)
+
+
+def test_running_member_is_not_restarted_if_an_unobserved_quorum_may_need_it():
+    partial = replace(HEALTHY, serving=frozenset({"m2"}), running=frozenset({"m2", "m3"}))
+    assert "may depend on m3" in objection(restart("etcd", "m3"), situation=partial)
+    assert objection(restart("etcd", "m1"), situation=partial) == ""
+
+
+def test_control_plane_is_not_restarted_during_an_upgrade():
+    upgrading = replace(HEALTHY, operations={"upgrade-in-progress": "an upgrade is in progress"})
+    assert "upgrade" in objection(restart("kube-apiserver"), situation=upgrading)
