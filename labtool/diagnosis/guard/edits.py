@@ -153,13 +153,26 @@ def keeps_api_servers_alike(proposal: Proposal, situation: Situation) -> Iterato
 
 
 def keeps_what_worked(proposal: Proposal, situation: Situation) -> Iterator[str]:
-    """Keep a setting that is older than the failure. Whatever it refers to may be down."""
-    for edit in _edits(proposal) if not proposal.refusal else ():
-        healthy = situation.healthy.get((edit.effect.node, edit.effect.name), "")
-        old = {*map(_words, split_lines(edit.old))}
-        has_worked = old <= {*map(_words, split_lines(healthy))} and edit.new not in healthy
-        if (healthy and has_worked) or not proposal.is_recent:
+    """Keep a setting that is older than the failure, and give none a value that it never had.
+
+    The exceptions are a setting that a new version does not know, and one that completes another.
+    """
+    for edit in _edits(proposal) if not _UNKNOWN.search(proposal.refusal) else ():
+        if proposal.refusal and not edit.old:
+            continue
+        effect = edit.effect
+        healthy = situation.healthy.get((effect.node or effect.field, effect.name), "")
+        old, new, worked = (_lines(text) for text in (edit.old, edit.new, healthy))
+        kept = _lines(effect.after)
+        if (old & worked) - kept or not proposal.is_recent:
             yield "this setting is older than the failure, so first check what else has changed"
+        lost = {words[0] for words in old} - {words[0] for words in kept}
+        if healthy and (new - worked or lost & {words[0] for words in worked}):
+            yield "the baseline has another value for this setting, so decide which one is right"
+
+
+def _lines(text: str) -> set[tuple[str, ...]]:
+    return {words for line in split_lines(text) if (words := _words(line))}
 
 
 def keeps_protections(proposal: Proposal, _situation: Situation) -> Iterator[str]:

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import itertools
+import json
 import re
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 
 from labtool.diagnosis.facts.model import API, DNS, KUBELET
 from labtool.diagnosis.findings.model import Finding, Weight
@@ -106,12 +108,20 @@ def _edited_cni_files(views: Sequence[NodeView], contents: dict[str, Json]) -> _
             if not (path.startswith("/etc/cni/net.d/") and is_own(view, path)):
                 continue
             added = _cni_settings(view.facts.text(path)) - known
-            if any(template or setting.startswith('"type"') for setting in added):
+            is_edited = any(template or setting.startswith('"type"') for setting in added)
+            if is_edited or _differs(view.facts.text(path), template):
                 harm = (
                     f"{plugin} would overwrite your edits of {path}, so add them to its ConfigMap"
                 )
                 yield (view.name, plugin), harm
                 yield ("", workload_of(view, plugin)), harm
+
+
+def _differs(text: str, template: str) -> bool:
+    """Return whether a valid file differs from a template that has no placeholders."""
+    with suppress(ValueError):
+        return "__" not in template and bool(json.loads(text) != json.loads(template))
+    return False
 
 
 def _defaults_and_edits(view: NodeView) -> set[str]:

@@ -51,7 +51,8 @@ class Situation:
         parked: where someone moved a static pod's manifest, by its node and path.
         tags: the image tags in the manifests, for `kube` and `etcd`.
         api_servers: the text of each API server's manifest, by its node and path.
-        healthy: the text that each file had in the baseline, by its node and path.
+        healthy: the text that each file had in the baseline, by its node and path, and each key of
+            a ConfigMap, by its field and object.
         is_lab: whether the cluster serves no real clients.
     """
 
@@ -185,8 +186,12 @@ def _new_keys(masters: Sequence[NodeView]) -> Iterator[tuple[str, str]]:
 
 
 def _healthy_texts(observation: Observation) -> Iterator[tuple[tuple[str, str], str]]:
-    baseline = baseline_of(observation)
-    for name, facts in baseline.observation.nodes.items() if baseline else ():
+    if not (baseline := baseline_of(observation)):
+        return
+    lists = (baseline.observation.api and baseline.observation.api.contents) or {}
+    for name, obj in (item for own in lists.values() for item in own.items()):
+        yield from (((f"data.{k}", name), v) for k, v in obj["content"].get("data", {}).items())
+    for name, facts in baseline.observation.nodes.items():
         yield from (((name, path), facts.text(path)) for path in facts.files or ())
         for path, kubeconfig in facts.kubeconfigs.items():
             yield (name, path), "\n".join(f"server: {url}" for url in kubeconfig.get("servers", ()))

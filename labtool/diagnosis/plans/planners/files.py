@@ -99,7 +99,7 @@ def restore_input(context: Context, view: NodeView, finding: Finding) -> Iterato
     # If other nodes have the file, the setting is meant to name it.
     if not holders and (former := settings.reverted(context, finding, path)):
         yield from former
-    elif finding.field == "resolvConf" and has_resolver:
+    elif finding.field == "resolvConf" and has_resolver and not holders:
         yield Correct(view.name, finding.file, Field(finding.field, ABSENT))
     elif finding.id == "volume-type" and kind == "file":
         yield Correct(

@@ -35,12 +35,22 @@ from labtool.node_scripts.config_redaction import redact_file
 _MISSPELLED = 0.8
 
 
-def correct(_context: Context, _view: NodeView, finding: Finding) -> Iterator[Item]:
-    """Apply the finding's own correction."""
-    if finding.correction and finding.object:
+def correct(context: Context, _view: NodeView, finding: Finding) -> Iterator[Item]:
+    """Apply the finding's own correction, or else give its setting the value that it had."""
+    if former := _former_value(context, finding):
+        yield from former
+    elif finding.correction and finding.object:
         yield Correct("", finding.field.removeprefix("data."), finding.correction, finding.object)
     elif finding.correction:
         yield Correct(finding.node, finding.file, finding.correction)
+
+
+def _former_value(context: Context, finding: Finding) -> list[Item]:
+    """Undo the edit of a rule's setting. The user's value takes precedence over any default."""
+    name = finding.field.lstrip("-")
+    edits = edits_beside(context, finding) if finding.id != "setting-changed" else []
+    same = (e for e in edits if _name(e).lstrip("-") == name and restores_value(e.correction))
+    return [item for edit in same for item in correct(context, context.view(edit.node), edit)]
 
 
 def revert(context: Context, view: NodeView, finding: Finding) -> Iterator[Item]:
@@ -93,7 +103,7 @@ def mount(_context: Context, _view: NodeView, finding: Finding) -> Iterator[Item
     yield Correct(finding.node, finding.file, Mount(finding.actual))
 
 
-def correct_kubelet(_context: Context, view: NodeView, finding: Finding) -> Iterator[Item]:
+def correct_kubelet(context: Context, view: NodeView, finding: Finding) -> Iterator[Item]:
     """Correct the file that decides. A flag overrides the drop-ins, and those the main file."""
     field, flag = (
         finding.field,
@@ -103,10 +113,14 @@ def correct_kubelet(_context: Context, view: NodeView, finding: Finding) -> Iter
     if field == "clusterDNS":
         stored = map(str, view.stored.get("kubelet", {}).get(field) or ())
         value = [*filter(view.has_address, stored)] or [finding.expected]  # a cache comes first
+        value += [own for own in (view.kubelet_config.get(field) or ())[1:] if own not in value]
     paths = [path for path in view.facts.files or () if KUBELET in view.unit_files.get(path, path)]
     if flag not in view.flags(KUBELET):
         drop_ins = (p for p in paths if ".conf.d/" in p and field in mapping(view.facts.text(p)))
-        yield Correct(view.name, max(drop_ins, default=finding.file), Field(field, value))
+        path = max(drop_ins, default=finding.file)
+        yield from _former_value(context, finding) or [
+            Correct(view.name, path, Field(field, value))
+        ]
         return
     holders = [path for path in paths if f"--{flag}" in view.facts.text(path)]
     if len(holders) != 1:
@@ -118,9 +132,10 @@ def correct_kubelet(_context: Context, view: NodeView, finding: Finding) -> Iter
 def correct_file(view: NodeView, path: str, corrections: Sequence[Correction]) -> Iterator[Action]:
     """Yield the actions that apply corrections to a file."""
     text = current_text(view, path)
-    expected = syntax.aligned_flags(path, text)
+    aligned = syntax.aligned_flags(path, text)
+    is_misaligned = aligned != text and syntax.is_valid(path, aligned)
     yield from edit(
-        view, path, corrected_text(path, text, corrections) if expected == text else expected
+        view, path, aligned if is_misaligned else corrected_text(path, text, corrections)
     )
 
 

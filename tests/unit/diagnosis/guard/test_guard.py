@@ -309,3 +309,12 @@ def test_running_member_is_not_restarted_if_an_unobserved_quorum_may_need_it():
 def test_control_plane_is_not_restarted_during_an_upgrade():
     upgrading = replace(HEALTHY, operations={"upgrade-in-progress": "an upgrade is in progress"})
     assert "upgrade" in objection(restart("kube-apiserver"), situation=upgrading)
+
+
+@pytest.mark.parametrize(
+    ("value", "is_accepted"), [("- --v=10m", True), ("- --v=1m", False), ("", False)]
+)
+def test_setting_gets_only_the_value_of_the_baseline(value, is_accepted):
+    situation = replace(HEALTHY, healthy={("m1", API_SERVER): edit("", "- --v=10m").after})
+    reason = objection(edit("- --v=5s", value), situation=situation, is_proven=True)
+    assert (not reason) == is_accepted
