@@ -22,6 +22,7 @@ _REPAIRS = (
     rules.keeps_unobserved_quorum,
     rules.restarts_only_what_starts,
     rules.signs_for_verified_nodes,
+    rules.knows_workers,
     rules.opens_only_failed_flows,
     edits.keeps_data_and_versions,
     edits.keeps_api_servers_alike,

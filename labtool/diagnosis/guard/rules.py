@@ -137,6 +137,14 @@ def leaves_operations_alone(proposal: Proposal, situation: Situation) -> Iterato
             yield f"someone moved it to {copy}, as for a restore; move it back when that is done"
 
 
+def knows_workers(proposal: Proposal, situation: Situation) -> Iterator[str]:
+    """Change no worker while the API cannot show whether it is drained or retired."""
+    for effect in proposal.effects:
+        node = effect.to if effect.verb is Verb.SEND else effect.node
+        if node in situation.unknown_workers:
+            yield f"{node} may be drained or retired, so repair the API first"
+
+
 def _disturbed(effect: Effect, proposal: Proposal) -> Iterator[str]:
     """Yield the kinds of operation that an effect could undo."""
     yield RECOVERY

@@ -40,6 +40,7 @@ class Situation:
         wrong_clocks: the nodes whose clock differs from this computer's or from their peers'.
         operations: the description of each operation in progress, by its finding's ID.
         drained: the nodes that are cordoned or fenced; `unregistered` have no Node object.
+        unknown_workers: the workers, if the Node objects could not be read.
         foreign: the nodes that have another CA than the rest, as after joining another cluster.
         forced: the nodes whose etcd has --force-new-cluster; `running` are those on which it runs.
         etcd_processes: the node and the process ID of each member, its kubelet and its runtime.
@@ -65,6 +66,7 @@ class Situation:
     operations: Mapping[str, str] = field(default_factory=dict)
     drained: frozenset[str] = frozenset()
     unregistered: frozenset[str] = frozenset()
+    unknown_workers: frozenset[str] = frozenset()
     foreign: frozenset[str] = frozenset()
     forced: frozenset[str] = frozenset()
     running: frozenset[str] = frozenset()
@@ -114,6 +116,7 @@ def observed(views: Sequence[NodeView], findings: Sequence[Finding]) -> Situatio
         | {f.id: f.what for f in findings if f.id in operations.IDS},
         drained=nodes_with("node-cordoned") | {view.name for view in views if _is_fenced(view)},
         unregistered=nodes_with("node-unregistered"),
+        unknown_workers=frozenset(node.name for node in topology.workers if not views[0].nodes),
         foreign=nodes_with("ca-differs"),
         forced=frozenset(view.name for view in views if _forces_new_cluster(view)),
         running=frozenset(view.name for view in views if view.facts.process(ETCD)),

@@ -11,6 +11,7 @@ from labtool.diagnosis.facts.corrections import hunks
 from labtool.diagnosis.facts.manifests import mappings, read_manifest
 from labtool.diagnosis.facts.parsing import InvalidFileError, is_toml, parse
 
+_SETTING = re.compile(r"(?m)^[\s\"-]*(\w[\w.-]*)(?: *= *|: +)\S")
 _LISTED_FLAG = re.compile(r"(?m)^([ \t]*)(?:-[ \t]*)?(?=--[a-z])")
 _MAX_CANDIDATES, _MAX_LINES = 30, 10
 
@@ -38,9 +39,11 @@ def aligned_flags(path: str, text: str) -> str:
 
 
 def made_valid(path: str, text: str, references: Iterable[str]) -> str:
-    """Return the corrected text, or "" if none is found. `references` are valid copies."""
+    """Return the corrected text, or "" if none keeps all settings. `references` are valid."""
     candidates = islice(_candidates(path, text, references), _MAX_CANDIDATES)
-    return next((c for c in candidates if c != text and is_valid(path, c)), "")
+    names = {*_SETTING.findall(text)}
+    complete = (c for c in candidates if c != text and names <= {*_SETTING.findall(c)})
+    return next((candidate for candidate in complete if is_valid(path, candidate)), "")
 
 
 def _quoted_strings(text: str) -> str:

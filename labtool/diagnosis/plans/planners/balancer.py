@@ -19,22 +19,19 @@ _PROXY_OPTIONS = r"(check-)?send-proxy\S*|accept-proxy"
 
 
 def correct_ports(context: Context, view: NodeView, finding: Finding) -> Iterator[Item]:
-    """Correct the ports of `bind` or `server`, if only one line can be meant for each."""
+    """Correct the ports of `server` lines. A `bind` line may be for the statistics page."""
     # If more than this is wrong, or there are other lines, they may be for another service.
     servers = sum(line.startswith("server") for line in view.facts.balancer)
     faults = sum(other.id == finding.id and other.node == view.name for other in context.findings)
-    if faults > 1 or servers != len(view.topology.masters):
+    if finding.field != "server" or faults > 1 or servers != len(view.topology.masters):
         raise _unknown_section(finding)
-    keyword, wrong = finding.field, finding.actual.split()
+    wrong = finding.actual.split()
     ports = dict(address.rpartition(":")[::2] for address in finding.expected.split())
-    if keyword == "bind":
-        wrong = [value for value in wrong if not value.startswith("127.")]
-        ports = {value.rpartition(":")[0]: ports[""] for value in wrong}
     hosts = [value.rpartition(":")[0] for value in wrong]
     if len(hosts) != len(finding.expected.split()) or {*hosts} != ports.keys():
         raise _unknown_section(finding)
     substitutions = [
-        rf"/^\s*{keyword}\s/s/(\s){re.escape(value)}\b/\1{host}:{ports[host]}/"
+        rf"/^\s*server\s/s/(\s){re.escape(value)}\b/\1{host}:{ports[host]}/"
         for value, host in zip(wrong, hosts, strict=True)
     ]
     yield from _edit(view, finding, wrong, substitutions)

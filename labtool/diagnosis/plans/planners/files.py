@@ -242,6 +242,9 @@ def _with_kubeadm(view: NodeView, path: str) -> Iterator[Item]:
     name = _static_pod(view, path)
     if name not in CONTROL_PLANE:
         return
+    without = [peer for peer in view.peers if API in peer.components and not peer.facts.text(path)]
+    if len(without) < len(view.topology.masters) - 1:
+        raise NoRepairError(f"another node may have settings in {path}, so take them from there")
     siblings = [view.components[other].where for other in CONTROL_PLANE if other != name]
     has_proxy = any(re.search(r"(?i)name: \w+_proxy", view.facts.text(other)) for other in siblings)
     edits = (e for other in siblings for e in kubeadm_settings.edits_since_kubeadm(view, other))

@@ -158,6 +158,9 @@ def reloads(view: NodeView, path: str) -> Iterator[Action]:
 
 def corrected_text(path: str, text: str, corrections: Sequence[Correction]) -> str:
     """Apply corrections to a text, and check the result."""
+    for flag in (correction.name for correction in corrections if isinstance(correction, Flag)):
+        if len({*re.findall(rf"(?<![\w-]){re.escape(flag)}=\S*", text)}) > 1:
+            raise NoRepairError(f"{path} has {flag} more than once, so decide which to keep")
     expected = text
     try:
         for correction in corrections:

@@ -318,3 +318,9 @@ def test_setting_gets_only_the_value_of_the_baseline(value, is_accepted):
     situation = replace(HEALTHY, healthy={("m1", API_SERVER): edit("", "- --v=10m").after})
     reason = objection(edit("- --v=5s", value), situation=situation, is_proven=True)
     assert (not reason) == is_accepted
+
+
+def test_worker_is_left_alone_while_its_node_object_is_unknown():
+    blind = replace(HEALTHY, unknown_workers=frozenset({"w1"}))
+    assert "drained or retired" in objection(restart("kubelet", "w1"), situation=blind)
+    assert objection(restart("kubelet"), situation=blind) == ""

@@ -10,12 +10,14 @@ import pytest
 from google.protobuf import struct_pb2
 
 from labtool.diagnosis.facts import revisions
-from labtool.diagnosis.facts.corrections import Lines
+from labtool.diagnosis.facts.corrections import Flag, Lines
 from labtool.diagnosis.facts.model import ENDPOINT
 from labtool.diagnosis.facts.observation import Observation
 from labtool.diagnosis.findings.node_view import node_views
 from labtool.diagnosis.findings.rules import local_state
 from labtool.diagnosis.plans import syntax
+from labtool.diagnosis.plans.model import NoRepairError
+from labtool.diagnosis.plans.planners import settings
 from labtool.node_scripts import network, repair_sources
 from tests.helpers.recordings import DIRECTORY, SUFFIX, Recording
 
@@ -129,3 +131,16 @@ def test_file_that_was_overwritten_with_one_setting_gets_its_other_settings_back
     recording = Recording.load(DIRECTORY / f"containerd-cri-disabled{SUFFIX}")
     (cause,) = recording.diagnoses()["status"].causes
     assert "/var/lib/labtool/containerd.json" in cause.repair.script
+
+
+def test_syntax_repair_keeps_a_setting_that_the_reference_lacks():
+    reference = "kind: KubeletConfiguration\nrotateCertificates: true\n"
+    text = "kind: KubeletConfiguration\n rotateCertificates: true\nmaxPods: 250\n"
+    repaired = syntax.made_valid("/var/lib/kubelet/config.yaml", text, [reference])
+    assert repaired in {"", f"{reference}maxPods: 250\n"}
+
+
+def test_flag_that_is_repeated_with_another_value_is_left_to_the_user():
+    text = 'KUBELET_EXTRA_ARGS="--feature-gates=A=true --feature-gates=B=true"'
+    with pytest.raises(NoRepairError, match="more than once"):
+        settings.corrected_text("/etc/default/kubelet", text, [Flag("--feature-gates", None)])
