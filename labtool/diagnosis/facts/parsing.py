@@ -187,26 +187,44 @@ def _field_edits(path: str, before: Any, after: Any) -> Iterator[Edit]:
     """Describe a changed field in the way that suits its type."""
     old, new = (None if value is ABSENT else value for value in (before, after))
     texts = [value for value in (old, new) if isinstance(value, str)]
-    are_lists = isinstance(old, list) and isinstance(new, list)
-    is_new_mapping = before is ABSENT and isinstance(after, dict)
-    # An empty list or mapping means the same as none, but false and an added "" do not.
-    has_value = old or new or False in (old, new) or (old, new) == (None, "")
     if any("\n" in text for text in texts):
         yield from _text_edits(str(old or ""), str(new or ""))
     elif any(text.startswith("--") for text in texts):
         yield _flag_edit(str(old or ""), str(new or ""))
-    elif are_lists and _has_flags(before):
+    elif before is ABSENT:
+        yield from _added_field_edits(path, after)
+    elif isinstance(before, list) and isinstance(after, list):
+        yield from _list_field_edits(path, before, after)
+    else:
+        yield from _value_edits(path, before, after)
+
+
+def _added_field_edits(path: str, value: Any) -> Iterator[Edit]:
+    """Describe each added variable or setting separately, but a volume as a whole."""
+    if path.endswith(".env") and isinstance(value, list) and by_name(value):
+        yield from (added_variable(v, f"{path}.{name}") for name, v in by_name(value).items())
+    elif isinstance(value, dict) and value.keys() == {"name", "value"}:
+        yield added_variable(value, path)
+    elif isinstance(value, dict) and value and "volume" not in path:
+        yield from edits({}, value, path)
+    else:
+        yield from _value_edits(path, ABSENT, value)
+
+
+def _list_field_edits(path: str, before: list[Any], after: list[Any]) -> Iterator[Edit]:
+    if _has_flags(before):
         yield from _text_edits("\n".join(map(str, before)), "\n".join(map(str, after)))
-    elif are_lists and before and after:
+    elif before and after:
         undo = Field(path, before)
         yield from (replace(edit, undo=undo) for edit in _list_edits(before, after, path))
-    elif before is ABSENT and path.endswith(".env") and isinstance(after, list) and by_name(after):
-        yield from (added_variable(v, f"{path}.{name}") for name, v in by_name(after).items())
-    elif is_new_mapping and after.keys() == {"name", "value"}:
-        yield added_variable(after, path)
-    elif is_new_mapping and after and "volume" not in path:
-        yield from edits({}, after, path)
-    elif has_value:
+    else:
+        yield from _value_edits(path, before, after)
+
+
+def _value_edits(path: str, before: Any, after: Any) -> Iterator[Edit]:
+    old, new = (None if value is ABSENT else value for value in (before, after))
+    # An empty list or mapping means the same as none, but false and an added "" do not.
+    if old or new or False in (old, new) or (old, new) == (None, ""):
         yield Edit(_LONG_PREFIX.sub("", path), _show(old), _show(new), Field(path, before))
 
 
