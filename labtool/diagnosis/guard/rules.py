@@ -185,8 +185,10 @@ def keeps_quorum(proposal: Proposal, situation: Situation) -> Iterator[str]:
 
 
 def keeps_unobserved_quorum(proposal: Proposal, situation: Situation) -> Iterator[str]:
-    """Restart no running member if one has a leader, although too few are known to serve."""
-    if 0 < len(situation.serving) < quorum_size(len(situation.voters)):
+    """Restart no running member if etcd seems to work, although too few are known to serve."""
+    size = len(situation.voters or situation.etcd_members)
+    seems_to_work = situation.serving or situation.has_api
+    if seems_to_work and size > 1 and len(situation.serving) < quorum_size(size):
         for effect in (effect for effect in proposal.effects if effect.node in situation.running):
             if effect.name == ETCD or (effect.node, effect.name) in situation.member_runners:
                 yield f"etcd's quorum may depend on {effect.node}, so first check the other members"

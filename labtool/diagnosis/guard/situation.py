@@ -54,6 +54,7 @@ class Situation:
         api_servers: the text of each API server's manifest, by its node and path.
         healthy: the text that each file had in the baseline, by its node and path, and each key of
             a ConfigMap, by its field and object.
+        has_api: whether the API responds.
         is_lab: whether the cluster serves no real clients.
     """
 
@@ -79,6 +80,7 @@ class Situation:
     tags: frozenset[tuple[str, str]] = frozenset()
     api_servers: Mapping[tuple[str, str], str] = field(default_factory=dict)
     healthy: Mapping[tuple[str, str], str] = field(default_factory=dict)
+    has_api: bool = False
     is_lab: bool = False
 
 
@@ -141,6 +143,7 @@ def observed(views: Sequence[NodeView], findings: Sequence[Finding]) -> Situatio
             (view.name, view.components[API].where): view.facts.text(view.components[API].where)
             for view in masters
         },
+        has_api=bool(views[0].nodes),
         healthy=dict(_healthy_texts(observation)),
     )
 

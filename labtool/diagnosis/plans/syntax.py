@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import difflib
 import re
 import statistics
 from collections.abc import Iterable, Iterator
@@ -11,7 +12,9 @@ from labtool.diagnosis.facts.corrections import hunks
 from labtool.diagnosis.facts.manifests import mappings, read_manifest
 from labtool.diagnosis.facts.parsing import InvalidFileError, is_toml, parse
 
-_SETTING = re.compile(r"(?m)^[\s\"-]*(\w[\w.-]*)(?: *= *|: +)\S")
+_WORD = re.compile(r"\w[\w./-]*")
+_KEY = re.compile(r"(?m)^[\s-]*(\w[\w./-]*):")
+_HEADER = {"apiVersion", "v1", "kind", "Pod", "pod"}
 _LISTED_FLAG = re.compile(r"(?m)^([ \t]*)(?:-[ \t]*)?(?=--[a-z])")
 _MAX_CANDIDATES, _MAX_LINES = 30, 10
 
@@ -39,11 +42,18 @@ def aligned_flags(path: str, text: str) -> str:
 
 
 def made_valid(path: str, text: str, references: Iterable[str]) -> str:
-    """Return the corrected text, or "" if none keeps all settings. `references` are valid."""
+    """Return the corrected text, or "" if none is found. `references` are valid copies."""
     candidates = islice(_candidates(path, text, references), _MAX_CANDIDATES)
-    names = {*_SETTING.findall(text)}
-    complete = (c for c in candidates if c != text and names <= {*_SETTING.findall(c)})
-    return next((candidate for candidate in complete if is_valid(path, candidate)), "")
+    same = (c for c in candidates if c != text and _has_same_words(text, c))
+    return next((candidate for candidate in same if is_valid(path, candidate)), "")
+
+
+def _has_same_words(text: str, candidate: str) -> bool:
+    """Return whether only the layout differs, or the spelling of a key, or a Pod's header."""
+    old, new = ({*_WORD.findall(own)} - _HEADER for own in (text, candidate))
+    lost_keys, new_keys = {*_KEY.findall(text)} - new, {*_KEY.findall(candidate)} - old
+    is_respelled = all(difflib.get_close_matches(key, new_keys | _HEADER) for key in lost_keys)
+    return old - lost_keys == new - new_keys and is_respelled and len(new_keys) <= len(lost_keys)
 
 
 def _quoted_strings(text: str) -> str:

@@ -24,7 +24,6 @@ PLANNERS: dict[str, Planner] = {
     "api-service-orphaned": objects.delete_api_service,
     "balancer-connection-limit": balancer.raise_value,
     "balancer-proxy-protocol": balancer.remove_proxy_protocol,
-    "balancer-routing": balancer.correct_ports,
     "balancer-socket-directory": balancer.create_directory,
     "balancer-timeout": balancer.raise_value,
     "binary-missing": files.restore_named,

@@ -18,25 +18,6 @@ _PLAIN_ADDRESS = re.compile(r"[\d.*]*:\d+")
 _PROXY_OPTIONS = r"(check-)?send-proxy\S*|accept-proxy"
 
 
-def correct_ports(context: Context, view: NodeView, finding: Finding) -> Iterator[Item]:
-    """Correct the ports of `server` lines. A `bind` line may be for the statistics page."""
-    # If more than this is wrong, or there are other lines, they may be for another service.
-    servers = sum(line.startswith("server") for line in view.facts.balancer)
-    faults = sum(other.id == finding.id and other.node == view.name for other in context.findings)
-    if finding.field != "server" or faults > 1 or servers != len(view.topology.masters):
-        raise _unknown_section(finding)
-    wrong = finding.actual.split()
-    ports = dict(address.rpartition(":")[::2] for address in finding.expected.split())
-    hosts = [value.rpartition(":")[0] for value in wrong]
-    if len(hosts) != len(finding.expected.split()) or {*hosts} != ports.keys():
-        raise _unknown_section(finding)
-    substitutions = [
-        rf"/^\s*server\s/s/(\s){re.escape(value)}\b/\1{host}:{ports[host]}/"
-        for value, host in zip(wrong, hosts, strict=True)
-    ]
-    yield from _edit(view, finding, wrong, substitutions)
-
-
 def raise_value(_context: Context, view: NodeView, finding: Finding) -> Iterator[Item]:
     """Raise a timeout or `maxconn`."""
     setting = finding.field.replace(" ", r"\s+")

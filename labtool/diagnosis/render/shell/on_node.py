@@ -231,9 +231,11 @@ def _sign_kubelet_server(action: actions.SignKubeletServer, view: NodeView) -> C
 def _set_state(action: actions.SetState, _view: NodeView) -> Commands:
     name = command(action.name)
     if action.state is State.PERMISSIONS:
-        save = f"stat -c 'chown %u %N; chmod %a %N' {name} >>{BACKUP}/permissions"
+        copy = f"{BACKUP}/permissions-{re.sub(r'[^a-zA-Z0-9]+', '-', action.name)[-200:]}"
+        like = "chown --reference={0} {1}; chmod --reference={0} {1}"
         run = [f"chown root {name}; chmod {command(action.after)} {name}"]
-        return Commands(run, [f"test -f {name}"], saves=[save], undo=[f". {BACKUP}/permissions"])
+        saves = [f"touch {copy}; {like.format(name, copy)}"]
+        return Commands(run, [f"test -f {name}"], saves=saves, undo=[like.format(copy, name)])
     if action.state is State.UNIT:
         check = unchanged(f"systemctl is-enabled {name}", action.before)
         return Commands([f"systemctl enable {name}"], [check], undo=[f"systemctl disable {name}"])

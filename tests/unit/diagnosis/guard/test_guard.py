@@ -304,6 +304,8 @@ def test_running_member_is_not_restarted_if_an_unobserved_quorum_may_need_it():
     partial = replace(HEALTHY, serving=frozenset({"m2"}), running=frozenset({"m2", "m3"}))
     assert "may depend on m3" in objection(restart("etcd", "m3"), situation=partial)
     assert objection(restart("etcd", "m1"), situation=partial) == ""
+    blind = replace(partial, serving=frozenset(), has_api=True)
+    assert "may depend on m3" in objection(restart("etcd", "m3"), situation=blind)
 
 
 def test_control_plane_is_not_restarted_during_an_upgrade():

@@ -3,6 +3,8 @@
 import base64
 import json
 import random
+import subprocess
+import sys
 import tomllib
 from types import SimpleNamespace
 
@@ -16,8 +18,10 @@ from labtool.diagnosis.facts.observation import Observation
 from labtool.diagnosis.findings.node_view import node_views
 from labtool.diagnosis.findings.rules import local_state
 from labtool.diagnosis.plans import syntax
+from labtool.diagnosis.plans.actions import SetState, State
 from labtool.diagnosis.plans.model import NoRepairError
 from labtool.diagnosis.plans.planners import settings
+from labtool.diagnosis.render.shell import on_node
 from labtool.node_scripts import network, repair_sources
 from tests.helpers.recordings import DIRECTORY, SUFFIX, Recording
 
@@ -144,3 +148,22 @@ def test_flag_that_is_repeated_with_another_value_is_left_to_the_user():
     text = 'KUBELET_EXTRA_ARGS="--feature-gates=A=true --feature-gates=B=true"'
     with pytest.raises(NoRepairError, match="more than once"):
         settings.corrected_text("/etc/default/kubelet", text, [Flag("--feature-gates", None)])
+
+
+def test_syntax_repair_takes_no_value_from_another_node():
+    reference = "kind: KubeletConfiguration\nmaxPods: 110\n"
+    text = "kind: KubeletConfiguration\n maxPods: 250\n"
+    assert "110" not in syntax.made_valid("/var/lib/kubelet/config.yaml", text, [reference])
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="the nodes have GNU coreutils")
+def test_undo_of_permissions_follows_a_symbolic_link_and_keeps_the_file(tmp_path):
+    target, link = tmp_path / "runc-1.4", tmp_path / "runc"
+    target.write_text("binary")
+    target.chmod(0o640)
+    link.symlink_to(target)
+    action = SetState("m1", State.PERMISSIONS, str(link), "", "755")
+    lines = on_node.commands(action, None)
+    script = "\n".join([*lines.saves, f"chmod 755 {link}", *lines.undo])
+    subprocess.run(["bash", "-ec", f"backup={tmp_path}; {script}"], check=True)
+    assert (target.read_text(), target.stat().st_mode & 0o777) == ("binary", 0o640)
