@@ -22,7 +22,9 @@ TASK = "set-namespace-limits"
 
 
 def solve(cli, lab):
-    cli.run("shell", lab, "m1", f"{LIMITS}; {QUOTA}")
+    # A task gets `shop-2` if `shop` is still being deleted.
+    active = "kubectl get ns --field-selector=status.phase=Active -o name | grep -o 'shop.*'"
+    cli.run("shell", lab, "m1", f"{LIMITS}; {QUOTA}".replace("-n shop", f"-n $({active})"))
     # The check needs the quota's status, which a controller writes.
     until(lambda: cli.run("scenario", "check", lab, code=None).code == 0, 90, "the task is solved")
 
