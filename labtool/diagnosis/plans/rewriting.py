@@ -146,6 +146,8 @@ def _mount(manifest: str, text: str, path: str) -> str:
     if not container.get("volumeMounts"):
         raise ValueError("it has no volumeMounts")
     name = "file-" + "-".join(re.findall(r"[a-z\d]+", posixpath.basename(path).lower()[:50]))
+    if re.search(rf"(?m)name: {name}$", text):
+        raise ValueError(f"it already has a volume with the name {name}")
     mount = {"mountPath": path, "name": name, "readOnly": True}
     volume = {"hostPath": {"path": path, "type": "File"}, "name": name}
     mount_field = f"spec.containers.{container.get('name')}.volumeMounts.{name}"

@@ -2,19 +2,17 @@
 
 from __future__ import annotations
 
-import difflib
 import re
 import statistics
 from collections.abc import Iterable, Iterator
-from itertools import islice
+from itertools import chain, islice
 
 from labtool.diagnosis.facts.corrections import hunks
 from labtool.diagnosis.facts.manifests import mappings, read_manifest
 from labtool.diagnosis.facts.parsing import InvalidFileError, is_toml, parse
 
 _WORD = re.compile(r"\w[\w./-]*")
-_KEY = re.compile(r"(?m)^[\s-]*(\w[\w./-]*):")
-_HEADER = {"apiVersion", "v1", "kind", "Pod", "pod"}
+_HEADER = re.compile(r"\A(.*\n){0,2}(?=metadata)")
 _LISTED_FLAG = re.compile(r"(?m)^([ \t]*)(?:-[ \t]*)?(?=--[a-z])")
 _MAX_CANDIDATES, _MAX_LINES = 30, 10
 
@@ -36,7 +34,8 @@ def aligned_flags(path: str, text: str) -> str:
     """Indent all flags of a manifest as most of them are. YAML joins a deeper one to the last."""
     indents = _LISTED_FLAG.findall(text)
     has_one_container = len(re.findall(r"(?m)^[ -]*image:", text)) == 1
-    if "/manifests/" not in path or not indents or not has_one_container:
+    has_block_scalar = re.search(r"(?m) [>|][+-]?$", text)
+    if "/manifests/" not in path or not indents or not has_one_container or has_block_scalar:
         return text
     return _LISTED_FLAG.sub(f"{statistics.mode(indents)}- ", text)
 
@@ -49,11 +48,12 @@ def made_valid(path: str, text: str, references: Iterable[str]) -> str:
 
 
 def _has_same_words(text: str, candidate: str) -> bool:
-    """Return whether only the layout differs, or the spelling of a key, or a Pod's header."""
-    old, new = ({*_WORD.findall(own)} - _HEADER for own in (text, candidate))
-    lost_keys, new_keys = {*_KEY.findall(text)} - new, {*_KEY.findall(candidate)} - old
-    is_respelled = all(difflib.get_close_matches(key, new_keys | _HEADER) for key in lost_keys)
-    return old - lost_keys == new - new_keys and is_respelled and len(new_keys) <= len(lost_keys)
+    """Return whether only the layout, repeated lines or a Pod's header differ."""
+    old, new = (
+        [(*_WORD.findall(line),) for line in _HEADER.sub("", own).split("\n")]
+        for own in (text, candidate)
+    )
+    return {*old, ()} == {*new, ()} or [*chain(*old)] == [*chain(*new)]
 
 
 def _quoted_strings(text: str) -> str:
@@ -64,7 +64,7 @@ def _quoted_strings(text: str) -> str:
 
 
 def _merged_tables(text: str) -> str:
-    """Move the settings of a repeated TOML table into the first, where they replace their keys."""
+    """Move the settings of a repeated TOML table into the first, without repeating a key."""
     top, *sections = re.split(r"(?m)^(?=[ \t]*\[[^\[\],]+\][ #]*$)", text)
     tables: dict[str, str] = {}
     for section in sections:

@@ -182,7 +182,10 @@ def _from_baseline(view: NodeView, path: str) -> Iterator[Item]:
         raise NoRepairError(f"the baseline does not have the right text of {path}, so use a backup")
     pod = _static_pod(view, path)
     yield from _without_encryption(view, path, text) if pod == API else ()
-    text, mode = _as_member(view, f"{text.rstrip()}\n", pod), 0o600 if pod else 0o644
+    text, mode = (
+        _as_member(view, f"{text.rstrip()}\n", pod),
+        0o600 if pod or path == KUBELET_CONFIG else 0o644,
+    )
     yield actions.WriteFile(view.name, path, _remains(view, path), text, mode)
     yield f"{path} gets the settings that it has in the baseline."
 
@@ -276,7 +279,7 @@ def _kubelet_config(view: NodeView, path: str) -> Iterator[Item]:
     config = stored | {"containerRuntimeEndpoint": view.topology.runtime(view.name).endpoint}
     if "127.0.0.53" in view.facts.text("/etc/resolv.conf"):
         config.setdefault("resolvConf", "/run/systemd/resolve/resolv.conf")
-    yield actions.WriteFile(view.name, path, _remains(view, path), yaml.safe_dump(config), 0o644)
+    yield actions.WriteFile(view.name, path, _remains(view, path), yaml.safe_dump(config), 0o600)
     yield _EDITS_ARE_LOST
 
 

@@ -202,7 +202,8 @@ def _restart_users(view: NodeView, name: str, *, is_undone: bool = True) -> Iter
 
 def _append(view: NodeView, name: str, field: str, item: Json) -> Action:
     patch = [{"op": "add", "path": f"/{field}/-", "value": item}]
-    return actions.PatchObject(view.name, name, "", field, "", json.dumps(item), patch)
+    version = _facts(view, name).get("version", "")  # an observation of labtool 0.6 has none
+    return actions.PatchObject(view.name, name, version, field, "", json.dumps(item), patch)
 
 
 def _add_missing_rbac(view: NodeView, name: str, field: str, errors: str) -> list[Action]:

@@ -80,7 +80,7 @@ def _changes(stage: Stage, parts: Sequence[Commands], setup: Sequence[str]) -> I
         yield f"tar -C / --ignore-failed-read -cf {BACKUP}/files.tar {names} 2>/dev/null"
         undo.append(f"{command('rm', '-df', *replaced)}; tar -C / -xf {BACKUP}/files.tar")
     yield from _unique(part.saves for part in parts)
-    if undo := [*undo, *_unique(part.undo for part in parts)]:
+    if undo := [*undo, *(line for part in parts for line in part.undo)]:
         yield from (f"cat >{UNDO} <<'UNDO'", f'backup=$(dirname "$0"); {_PATH}')
         yield from (*setup, *undo, "UNDO", f'echo "To undo this on $(uname -n): bash {UNDO}" >&2')
     for line in (line for part in parts for line in part.run):

@@ -103,9 +103,10 @@ def test_host_ports_of_a_running_pod_need_a_rule(monkeypatch, tmp_path, changes,
 
 
 def test_repeated_toml_table_keeps_the_settings_of_both():
-    text = "[a.'b']\nx = 1\ny = 1\n[c]\nz = 1\n[a.\"b\"]\ny = 2\n"
+    text = "[a.'b']\nx = 1\ny = 1\n[c]\nz = 1\n[a.\"b\"]\ny = 1\nw = 2\n"
     merged = tomllib.loads(syntax.made_valid("config.toml", text, []))
-    assert merged == {"a": {"b": {"x": 1, "y": 2}}, "c": {"z": 1}}
+    assert merged == {"a": {"b": {"x": 1, "y": 1, "w": 2}}, "c": {"z": 1}}
+    assert syntax.made_valid("config.toml", f"{text}x = 2\n", []) == ""
 
 
 def test_worker_gets_the_host_entry_and_drop_in_of_the_working_nodes():
@@ -167,3 +168,19 @@ def test_undo_of_permissions_follows_a_symbolic_link_and_keeps_the_file(tmp_path
     script = "\n".join([*lines.saves, f"chmod 755 {link}", *lines.undo])
     subprocess.run(["bash", "-ec", f"backup={tmp_path}; {script}"], check=True)
     assert (target.read_text(), target.stat().st_mode & 0o777) == ("binary", 0o640)
+
+
+@pytest.mark.parametrize("line", ["failSwapOn: false", "kubeAPIQPS: 50"])
+def test_syntax_repair_keeps_a_line_that_resembles_that_of_another_node(line):
+    reference = "kind: KubeletConfiguration\nfailSwapOn: true\nkubeAPIBurst: 50\nx: false\n"
+    text = f"kind: KubeletConfiguration\n  {line}\nx: false\n"
+    repaired = syntax.made_valid("/var/lib/kubelet/config.yaml", text, [reference])
+    assert not repaired or line in repaired
+
+
+def test_undo_removes_the_exception_before_each_of_two_rules():
+    recording = Recording.load(DIRECTORY / f"firewall-blocks-kubelet-port{SUFFIX}")
+    rules = recording.observation["nodes"]["w1"]["firewall"]
+    rules.append(rules[0] | {"rule": rules[0]["rule"].replace("10250", "10250:10255"), "number": 2})
+    script = recording.diagnoses()["status"].causes[0].repair.script
+    assert script.count(" -I INPUT ") == script.count(" -D INPUT ") == 4
