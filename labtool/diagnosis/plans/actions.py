@@ -371,4 +371,9 @@ class AwaitObject(ApiAction):
     """Waits until a Node is Ready, a Lease is renewed, or a workload is rolled out.
 
     Without a name, it waits until the API and its discovery work.
+
+    Attributes:
+        reaches_kubelet: whether the API server must also be able to use the Node's kubelet.
     """
+
+    reaches_kubelet: bool = False

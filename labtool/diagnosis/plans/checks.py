@@ -73,4 +73,4 @@ def _part_tests(context: Context, part: Part, *, has_api: bool) -> Iterator[Acti
         name = f"lease/kube-system/{part.component}"
     elif part.component in {KUBELET, master.runtime, master.topology.pod_network} and part.node:
         name = f"node/{part.node}"
-    yield actions.AwaitObject(master.name, name)
+    yield actions.AwaitObject(master.name, name, reaches_kubelet=part.component == KUBELET)

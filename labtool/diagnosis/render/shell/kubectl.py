@@ -176,7 +176,8 @@ def _await_object(action: actions.AwaitObject, _view: NodeView) -> Commands:
         logs = command(
             "kubectl", "get", "--raw", f"/api/v1/{name.replace('/', 's/')}/proxy/healthz"
         )
-        conditions = [_kubectl("wait", name, "--for=condition=Ready"), f"{logs} >/dev/null"]
+        conditions = [_kubectl("wait", name, "--for=condition=Ready")]
+        conditions += [f"{logs} >/dev/null"] if action.reaches_kubelet else []
     elif name.startswith("lease/"):
         renewed = _field(name, ".spec.renewTime")
         conditions = [f'before=$({renewed}) && sleep 5 && [ "$({renewed})" != "$before" ]']

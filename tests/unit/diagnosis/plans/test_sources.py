@@ -184,3 +184,9 @@ def test_undo_removes_the_exception_before_each_of_two_rules():
     rules.append(rules[0] | {"rule": rules[0]["rule"].replace("10250", "10250:10255"), "number": 2})
     script = recording.diagnoses()["status"].causes[0].repair.script
     assert script.count(" -I INPUT ") == script.count(" -D INPUT ") == 4
+
+
+def test_repair_does_not_wait_for_a_request_that_another_cause_blocks():
+    recording = Recording.load(DIRECTORY / f"kubeadm-all-clusterrolebindings-deleted{SUFFIX}")
+    first, *_, last = (cause.repair.script for cause in recording.diagnoses()["status"].causes)
+    assert ("proxy/healthz" in first, "proxy/healthz" in last) == (False, True)
