@@ -38,9 +38,9 @@ def test_status_names_the_changes_since_the_cron_job_last_succeeded(labs, tmp_pa
     def status(*options):
         return operator.run("status", "--baseline=healthy.json", *options)
 
-    # This deliberate setting is the expected value, although it is not kubeadm's default.
-    lab.script("m1", EDIT_PROXY.format(r"s/^(    mode:).*/\1 iptables/") + WAIT_FOR_PROXY)
-    assert "mode in configmap kube-system/kube-proxy" in str(changes(lab.run("status", "--json")))
+    # This deliberate setting becomes part of the baseline, and must survive the repair.
+    lab.script("m1", EDIT_PROXY.format(r"s/^(    configSyncPeriod:).*/\1 20m0s/") + WAIT_FOR_PROXY)
+    assert "configSyncPeriod" in str(changes(lab.run("status", "--json")))
     operator.run("status", "--accept-new")
     operator.paste(cron_command())
     healthy = (tmp_path / "healthy.json").read_bytes()
@@ -61,3 +61,4 @@ def test_status_names_the_changes_since_the_cron_job_last_succeeded(labs, tmp_pa
     operator.paste(script)
     until(lambda: not status().code, 180, "the cluster is healthy")
     assert len(changes(status("--json"))) == 1
+    assert "20m0s" in lab.kubectl("-n", "kube-system", "get", "cm/kube-proxy", "-oyaml").out
