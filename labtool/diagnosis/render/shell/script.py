@@ -29,8 +29,9 @@ _PATH = "PATH=$PATH:/usr/local/bin"
 _PRELUDE = f"""set -eo pipefail; trap 'echo "Stopped at: $BASH_COMMAND" >&2' ERR; {_PATH}"""
 _CREATE_BACKUP = "backup=$(mktemp -d /root/labtool-repair-XXXX)"
 _CREATE_SCRATCH = "backup=$(mktemp -d); trap 'rm -r $backup' EXIT"
+_QUOTED = re.compile(r"""'[^']*'("'")?""")
 _TOOL = re.compile(
-    r"(?:^|[(|;] ?|until )(crictl|curl|haproxy|jq|kubeadm|kubectl|nft|openssl|ip6?tables\S*) "
+    r"(?:^|[(|;] ?|until )(crictl|curl|haproxy|jq|kubeadm|kubectl|nft|openssl|ip6?tables[\w-]*) "
 )
 
 
@@ -117,7 +118,8 @@ def _unique(groups: Iterable[Sequence[str]]) -> Iterable[str]:
 
 def _tools(lines: Iterable[str]) -> list[str]:
     """Return a check for the programs that a node may lack."""
-    tools = {name for line in lines if "|| true" not in line for name in _TOOL.findall(line)}
+    unquoted = (_QUOTED.sub("", line) for line in lines if "|| true" not in line)
+    tools = {name for line in unquoted for name in _TOOL.findall(line)}
     return [command("hash", *sorted(tools))] if tools else []
 
 

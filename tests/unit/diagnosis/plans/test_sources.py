@@ -21,7 +21,7 @@ from labtool.diagnosis.plans import syntax
 from labtool.diagnosis.plans.actions import SetState, State
 from labtool.diagnosis.plans.model import NoRepairError
 from labtool.diagnosis.plans.planners import settings
-from labtool.diagnosis.render.shell import on_node
+from labtool.diagnosis.render.shell import on_node, script
 from labtool.node_scripts import network, repair_sources
 from tests.helpers.recordings import DIRECTORY, SUFFIX, Recording
 
@@ -165,8 +165,8 @@ def test_undo_of_permissions_follows_a_symbolic_link_and_keeps_the_file(tmp_path
     link.symlink_to(target)
     action = SetState("m1", State.PERMISSIONS, str(link), "", "755")
     lines = on_node.commands(action, None)
-    script = "\n".join([*lines.saves, f"chmod 755 {link}", *lines.undo])
-    subprocess.run(["bash", "-ec", f"backup={tmp_path}; {script}"], check=True)
+    text = "\n".join([*lines.saves, f"chmod 755 {link}", *lines.undo])
+    subprocess.run(["bash", "-ec", f"backup={tmp_path}; {text}"], check=True)
     assert (target.read_text(), target.stat().st_mode & 0o777) == ("binary", 0o640)
 
 
@@ -182,11 +182,16 @@ def test_undo_removes_the_exception_before_each_of_two_rules():
     recording = Recording.load(DIRECTORY / f"firewall-blocks-kubelet-port{SUFFIX}")
     rules = recording.observation["nodes"]["w1"]["firewall"]
     rules.append(rules[0] | {"rule": rules[0]["rule"].replace("10250", "10250:10255"), "number": 2})
-    script = recording.diagnoses()["status"].causes[0].repair.script
-    assert script.count(" -I INPUT ") == script.count(" -D INPUT ") == 4
+    text = recording.diagnoses()["status"].causes[0].repair.script
+    assert text.count(" -I INPUT ") == text.count(" -D INPUT ") == 4
 
 
 def test_repair_does_not_wait_for_a_request_that_another_cause_blocks():
     recording = Recording.load(DIRECTORY / f"kubeadm-all-clusterrolebindings-deleted{SUFFIX}")
     first, *_, last = (cause.repair.script for cause in recording.diagnoses()["status"].causes)
     assert ("proxy/healthz" in first, "proxy/healthz" in last) == (False, True)
+
+
+def test_value_in_an_edit_is_not_taken_for_a_required_program():
+    line = "kubectl get x | sed -e '3s|iptable|iptables|' -e '4s|a|nft b|' | jq ."
+    assert script._tools([line]) == ["hash jq kubectl"]
