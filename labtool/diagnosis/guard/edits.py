@@ -18,13 +18,16 @@ _TWO_PLACES = "etcd may have data in both places. Decide which of them to keep"
 # Data may have been written since one of these settings changed.
 _DATA = {
     r"(?i)encrypt": "Secrets may be encrypted with this configuration's keys",
-    r"--controllers=": "a controller that starts again may delete or evict what is now on hold",
-    r"(?i)quota.back": "the database may not fit into etcd's default quota",
     r"--(data-dir|wal-dir|etcd-prefix)\b|ETCD_(DATA|WAL)_DIR": _TWO_PLACES,
     r"[pP]ath: (?!/etc/)\S*etcd": _TWO_PLACES,
     r"(?i)force.new.cluster|initial.cluster|peer.urls|--name=": "this affects etcd's membership",
     r"(?i)etcd-servers[=-](?!https?://(127\.|\[::1|localhost))": "that etcd may have other data",
     r"^\s*(root|snapshotter) *=|--root-dir": "the node may have data in both places",
+}
+# These settings are safe to add, but not to undo.
+_LIMITS = {
+    r"--controllers=": "a controller that starts again may delete or evict what is now on hold",
+    r"(?i)quota.back": "the database may not fit into etcd's default quota",
 }
 _HOST_PATH = re.compile(r"""\bpath["']?: *["']?(/[^\s"',}]+)""")
 _VERSION = re.compile(r"""(?:image|Image)\b.*?(?::v?|@)(\d+\.\d+[\w.+-]*|sha256:\w+)""")
@@ -125,6 +128,7 @@ def keeps_data_and_versions(proposal: Proposal, situation: Situation) -> Iterato
     for text in (*(f"{edit.old}\n{edit.new}" for edit in _edits(proposal)), *loaded):
         yield from (why for pattern, why in _DATA.items() if re.search(pattern, text, re.MULTILINE))
     for edit in _edits(proposal):
+        yield from (why for pattern, why in _LIMITS.items() if re.search(pattern, edit.old))
         old, new = (
             _VERSION.findall(f"{edit.effect.field} {text}") for text in (edit.old, edit.new)
         )

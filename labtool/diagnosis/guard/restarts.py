@@ -25,15 +25,7 @@ _NEEDED_AT_START = {
     *("certificate-unusable", "certificate-expired", "kubeconfig-unusable", "kubeconfig-server"),
 }
 _CNI_SETTING = re.compile(r'"type"\s*:\s*"[^"]*"|"\w+"\s*:')
-_DEFAULT_PLUGINS = {
-    "flannel",
-    "portmap",
-    "calico",
-    "calico-ipam",
-    "host-local",
-    "k8s",
-    "cilium-cni",
-}
+_COMMON_PLUGINS = ("portmap", "host-local", "k8s")
 
 
 def harms(views: Sequence[NodeView], findings: Sequence[Finding]) -> _Harms:
@@ -128,7 +120,10 @@ def _defaults_and_edits(view: NodeView) -> set[str]:
     """Return the usual plugins, and the settings in the edits of the components' ConfigMaps."""
     objects = (view.observation.api and view.observation.api.objects) or ()
     edits = (str(new) for obj in objects for path, _, new in obj["fields"] if "cni" in path)
-    return {f'"type":"{name}"' for name in _DEFAULT_PLUGINS} | _cni_settings(" ".join(edits))
+    own = (f"{view.topology.cni.name}{suffix}" for suffix in ("", "-ipam", "-cni"))
+    return {f'"type":"{name}"' for name in (*own, *_COMMON_PLUGINS)} | _cni_settings(
+        " ".join(edits)
+    )
 
 
 def _cni_settings(text: str) -> set[str]:

@@ -17,7 +17,7 @@ from labtool.diagnosis.facts.model import (
     PROXY,
 )
 from labtool.diagnosis.findings.model import Finding
-from labtool.diagnosis.findings.node_view import KUBELET_CONFIG, NodeView
+from labtool.diagnosis.findings.node_view import NodeView
 from labtool.diagnosis.findings.rules.objects import owners
 from labtool.diagnosis.plans import actions, kubespray
 from labtool.diagnosis.plans.actions import Action, Restart
@@ -28,8 +28,6 @@ from labtool.model.merge import ABSENT, by_name
 from labtool.model.plan.components import RunsAs
 from labtool.node_scripts.config_redaction import redact_file
 from labtool.provision.providers import join_names
-
-_DAY = 24 * 3600
 
 
 def workload_of(view: NodeView, name: str) -> str:
@@ -127,13 +125,11 @@ def _set_field(view: NodeView, name: str, field: Field) -> Action:
     )
 
 
-def set_cluster_ip(_context: Context, view: NodeView, finding: Finding) -> Iterator[Item]:
+def set_cluster_ip(context: Context, view: NodeView, finding: Finding) -> Iterator[Item]:
     """Give the DNS Service the address that the kubelets have long been giving to pods."""
-    for node in (view, *view.peers):
-        if node.is_new(KUBELET_CONFIG) and node.age(KUBELET_CONFIG) < _DAY:
-            raise NoRepairError(
-                f"the kubelet on {node.name} was changed too, so decide what to keep"
-            )
+    edits = (other for other in context.findings if other.id == "setting-changed")
+    if edit := next((edit for edit in edits if "clusterDNS" in edit.field), None):
+        raise NoRepairError(f"the kubelet on {edit.node} was changed too, so decide what to keep")
     yield actions.SetClusterIP(
         view.name, finding.object, "", finding.field, finding.actual, finding.expected
     )

@@ -431,7 +431,10 @@ def with_stopped_kubelet(**unit):
     ],
 )
 def test_advice_for_a_unit_first_removes_what_keeps_it_from_starting(unit, reason, advice):
-    (cause,) = status(with_stopped_kubelet(**unit)).causes
+    recording = with_stopped_kubelet(**unit)
+    if "missing" in reason:
+        recording.observation["nodes"]["m1"]["files"][KUBELET]["text"] = ""
+    (cause,) = status(recording).causes
     assert cause.what.endswith(reason)
     assert advice in (cause.repair.script or cause.repair.notes[0])
 

@@ -8,6 +8,7 @@ import pytest
 from labtool.diagnosis.diagnose import diagnose
 from labtool.diagnosis.facts import api_facts, second_look, summary
 from labtool.diagnosis.facts.model import CONTROLLER_MANAGER, SCHEDULER
+from labtool.diagnosis.facts.observation import with_baseline
 from tests.fakes.paged_api import PagedApi
 from tests.helpers import recordings
 
@@ -46,7 +47,7 @@ def add_plugin(cluster, plugin, age=60):
 
 def assert_reports(cluster, pattern):
     """Assert that the only cause or warning matches a pattern or, if that is empty, is absent."""
-    diagnosis = diagnose(TOPOLOGY, cluster)
+    diagnosis = diagnose(TOPOLOGY, with_baseline(cluster, None))  # a copy, without derived facts
     lines = [f"cause: {cause.what}" for cause in diagnosis.causes]
     lines += [f"warning: {note.what}" for note in diagnosis.notes if note.level == "warning"]
     assert len(lines) == bool(pattern), lines

@@ -29,6 +29,7 @@ ALLOWED = {
     "verify/suite/test_cilium.py": "its own checks",
     "verify/suite/test_flannel.py": "its own checks",
     "node_scripts/object_redaction.py": "runs on nodes, which lack the plugin definitions",
+    "node_scripts/network.py": "runs on nodes, and recognizes the interfaces of any plugin",
     "diagnosis/facts/node_state.py": "recognizes the interfaces of any plugin",
     "collections/": "reset cleans up after any plugin",
     "provision/providers/remote/facts.py": "recognizes the interfaces of any plugin",
