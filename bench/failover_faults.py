@@ -138,13 +138,13 @@ def applicable_rows(topology: Topology) -> list[Row]:
     if topology.etcd_external:
         targets["master"] = Role.MASTER
     if topology.virtual_address:
-        targets["balancer"] = Role.LOAD_BALANCER
+        targets["balancer"] = Role.MASTER if topology.has_kube_vip else Role.LOAD_BALANCER
     etcd_faults = {name for name in FAULTS if name.startswith(("etcd", "disk"))}
     return [
         Row(fault, target)
         for fault, (_, _, roles) in FAULTS.items()
         for target, role in targets.items()
-        if role in roles and not (target == "master" and fault in etcd_faults)
+        if role in roles and not (target in {"master", "balancer"} and fault in etcd_faults)
     ]
 
 
@@ -155,7 +155,8 @@ def target_node(stage: Testbed, row: Row) -> Node:
         return topology.masters[0]
     if row.target == "balancer":
         show_address = ["ip", "-o", "address", "show", "to", topology.virtual_address]
-        return next(b for b in topology.balancers if run_docker("exec", b.machine, *show_address))
+        nodes = topology.balancers or topology.masters
+        return next(b for b in nodes if run_docker("exec", b.machine, *show_address))
     is_leader = row.target == "leader"
     return topology.node(
         leader_of(stage.injector) if is_leader else followers_of(stage.injector)[-1]

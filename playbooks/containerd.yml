@@ -1,5 +1,6 @@
 ---
-# Updates only the container runtime. `labtool addon` runs it to add or remove the local registry.
+# Updates only the container runtime. `labtool addon` runs it to add or remove the local registry,
+# and `labtool create` before it loads kube-vip's image.
 
 - name: Update the container runtime
   hosts: cluster

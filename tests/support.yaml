@@ -102,6 +102,9 @@ Topology:
     feature: external-etcd
   Two load balancers:
     feature: two-load-balancers
+  kube-vip:
+    feature: kube-vip
+    limits: Built from source
   Adding, removing, replacing and naming nodes:
     feature: node-changes
 Certificates:

@@ -26,6 +26,7 @@ _DISTRIBUTIONS = {
     "OpenShift": "/etc/machine-config-daemon",
 }
 _UNITS = ("etcd", "haproxy", "nginx", "crio", "cri-docker")
+_KUBE_VIP_NAME = re.compile(r"(?m)^metadata:.*\n(?: .*\n)*? +name: \W?kube-vip\W?$")
 _OK = 200
 
 
@@ -45,6 +46,7 @@ def describe() -> dict[str, Any]:
     return {
         **facts,
         **_proxies(),
+        "kube_vip": _kube_vip_manifest(),
         "servers": servers,
         "unit_commands": commands,
         "kubelet_paths": list(kubelet.values()),
@@ -87,6 +89,15 @@ def _proxies() -> dict[str, dict[str, str]]:
         "proxy_manifests": manifests,
         "proxy_configs": {str(p): address_lines(read_text(p)) for p in configs if p.is_file()},
     }
+
+
+def _kube_vip_manifest() -> str:
+    """Return the path of the static pod that has kube-vip's image and usual name, if any."""
+    for path in sorted(_KUBERNETES.glob("manifests/[!.]*")):
+        text = read_text(path)
+        if re.search(r"\bimage\W?: *\S*kube-vip", text) and _KUBE_VIP_NAME.search(text):
+            return str(path)
+    return ""
 
 
 def _is_enabled_or_active(unit: str) -> bool:

@@ -18,6 +18,9 @@ _HARMLESS_VARIABLE = re.compile(
     # The settings of CNI plugins.
     | DATASTORE_TYPE | CLUSTER_TYPE | IP6?(_AUTODETECTION_METHOD)? | FELIX_\w+(MTU|BACKEND|PORT)
     | CALICO_(IPV[46]POOL_\w+|NETWORKING_BACKEND) | FLANNELD_IFACE(_REGEX)?
+    # The settings of kube-vip.
+    | vip_(address|arp|interface|leaderelection|subnet) | cp_(enable|namespace)
+    | vip_(leasename|leaseduration|renewdeadline|retryperiod)
     # The variables that stand for etcd's flags.
     | ETCDCTL_(CACERT|CERT|KEY) | ETCD_(NAME|CORS|METRICS|LOGGER|PROXY|DEBUG|AUTH_TOKEN)
     | ETCD_(AUTO|BACKEND|CIPHER|COMPACTION|ENABLE|EXPERIMENTAL|FEATURE|INITIAL|LOG|MAX|TLS|V2)_\w+
@@ -29,7 +32,8 @@ _HARMLESS_VARIABLE = re.compile(
 _HARMLESS_FORMS = (
     (r"ETCD_\w+", r"-?\d[\d.hmsun]*"),
     (r"KUBE(LET)?_\w+", r"--.*"),
-    (r"\w+_PORT", r"\d{1,5}"),
+    (r"\w+_PORT|port", r"\d{1,5}"),
+    (r"address", r"[\da-f]{0,4}(:[\da-f]{0,4}){2,7}"),
     (r"\w+_(HOST|ADDR)", r"[a-z\d.-]+(:\d+)?"),
     (r".*", r"\d{1,3}(\.\d{1,3}){3}([:/]\d+)?"),
 )

@@ -223,8 +223,10 @@ def with_add_on(name: str, where: RowSelector) -> RowSelector:
 
 
 def resolve_component(topology: Topology, component: str) -> str:
-    """Return the lab's component for `POD_NETWORK` or `POLICY_ENFORCER`, or any other as it is."""
+    """Return the lab's component for `POD_NETWORK`, `POLICY_ENFORCER` or keepalived's job."""
     placeholders = {POD_NETWORK: topology.pod_network, POLICY_ENFORCER: topology.policy_enforcer}
+    if topology.has_kube_vip:
+        placeholders["keepalived"] = "kube-vip"
     return placeholders.get(component, component)
 
 

@@ -244,6 +244,12 @@ def pair_lab(labs: Labs) -> Lab:
 
 
 @pytest.fixture(scope="session")
+def kube_vip_lab(labs: Labs) -> Lab:
+    """Two control-plane nodes that share a virtual IP, and one etcd node."""
+    return labs.create("2-master-1-etcd", "kube-vip", "--addon", "kube-vip", timeout=1800)
+
+
+@pytest.fixture(scope="session")
 def pending_tests(request: pytest.FixtureRequest) -> dict[str, set[str]]:
     """The tests that have yet to run on each shared lab, excluding skipped tests."""
     selected = [item for item in request.session.items if not item.get_closest_marker("skip")]

@@ -11,6 +11,7 @@ SHARED_LABS = (
     "worker_lab",
     "etcd_lab",
     "pair_lab",
+    "kube_vip_lab",
     "dual_lab",
     "ipv6_lab",
     "calico_lab",

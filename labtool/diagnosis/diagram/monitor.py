@@ -23,6 +23,7 @@ from labtool.diagnosis.diagram.snapshot import RUNNING, Snapshot
 from labtool.diagnosis.diagram.survey import (
     API_SERVER,
     CERTIFICATE_FLAGS,
+    VIRTUAL_IP_OWNERS,
     Sample,
     observable,
     survey,
@@ -98,7 +99,8 @@ def _pulse(topology: Topology, agent: Agent, previous: Sample) -> Sample:
     pulse = agent.call("pulse", names)
     member = Status.read(pulse["etcd"]) if pulse["etcd"] else None
     backends = summary.parse_backends(pulse["haproxy"])
-    has_virtual_ip = "keepalived" in names and agent.call("has_address", topology.virtual_address)
+    may_hold = not VIRTUAL_IP_OWNERS.isdisjoint(names)
+    has_virtual_ip = may_hold and agent.call("has_address", topology.virtual_address)
     return replace(
         previous,
         processes=pulse["processes"],

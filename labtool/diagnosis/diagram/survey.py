@@ -46,6 +46,7 @@ CERTIFICATE_FLAGS = {
 # These clients keep their connection open, as do etcd peers and API clients. For any other client,
 # having no socket is normal.
 _PERMANENT_CONNECTIONS = {(API_SERVER, ETCD), *(("kubelet", unit) for unit in runtimes.UNITS)}
+VIRTUAL_IP_OWNERS = frozenset({"keepalived", "kube-vip"})
 _OCCASIONAL_CLIENTS = {"keepalived", "headlamp"}
 # A connection counts as stalled after this many TCP retransmissions, which take about 1.5 s.
 _STALLED_RETRANSMITS = 3
@@ -173,7 +174,7 @@ class _Instances:
         return [instance for instance in self.by_key.values() if instance.component == component]
 
     def leaders(self) -> dict[str, str]:
-        elected = {ETCD, "keepalived", *ELECTED, *self._leases}
+        elected = {ETCD, *VIRTUAL_IP_OWNERS, *ELECTED, *self._leases}
         return {
             name: ", ".join(
                 instance.node for instance in self.of_component(name) if instance.role == LEADER
@@ -213,7 +214,7 @@ class _Instances:
         sample = self._samples[node.name]
         if component == ETCD:
             return self._etcd_roles[node.name]
-        if component == "keepalived":
+        if component in VIRTUAL_IP_OWNERS:
             return LEADER if sample.has_virtual_ip else "standby"
         if component in self._leases:
             return LEADER if self._leases[component] == node.effective_hostname else "standby"

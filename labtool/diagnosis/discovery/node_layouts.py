@@ -40,6 +40,7 @@ def find_layout(host: ClusterHost, hosts: Sequence[ClusterHost], local_api: str)
         kubeadm_config=host.facts.get("kubeadm_config", "") if by_kubespray else "",
         by_kubespray=by_kubespray,
         local_api=local_api,
+        kube_vip=host.facts.get("kube_vip", ""),
     )
 
 

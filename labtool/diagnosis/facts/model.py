@@ -13,7 +13,7 @@ CERTIFICATES = "certificates"
 ADMISSION = "admission"
 KUBEADM = "kubeadm's objects"
 API, ETCD, KUBELET = "kube-apiserver", "etcd", "kubelet"
-BALANCER, PROXY, DNS = "haproxy", "kube-proxy", "coredns"
+BALANCER, KUBE_VIP, PROXY, DNS = "haproxy", "kube-vip", "kube-proxy", "coredns"
 SCHEDULER, CONTROLLER_MANAGER = "kube-scheduler", "kube-controller-manager"
 # A node's connections to other nodes, and an administrator's kubeconfig on a node.
 NETWORK, KUBECTL = "network", "kubectl"

@@ -118,9 +118,11 @@ def _connections(topology: Topology, node: Node) -> Iterator[_Connection]:
             if peer != node or servers.component == API:
                 host, port = address_of(topology, peer, servers.component, servers.default_port)
                 yield _Connection(servers.component, peer.name, host, port)
+    # A lab's load balancer nodes are among those servers.
+    tests_endpoint = topology.has_kube_vip or not topology.is_lab
     if proxy := local_proxy(topology, node):
         yield _Connection(proxy.name, node.name, host="127.0.0.1", port=proxy.port)
-    elif node.role in CLUSTER and not topology.is_lab and not layout_of(topology, node).local_api:
+    elif node.role in CLUSTER and tests_endpoint and not layout_of(topology, node).local_api:
         endpoint = urlsplit(api_urls.published_api(topology))
         yield _Connection(
             ENDPOINT, node="", host=endpoint.hostname or "", port=endpoint.port or 443

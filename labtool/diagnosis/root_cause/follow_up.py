@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator
 
-from labtool.diagnosis.facts.model import ENDPOINT, NODE, Kind, Part
+from labtool.diagnosis.facts.model import ENDPOINT, KUBE_VIP, NODE, Kind, Part
 from labtool.diagnosis.facts.observation import Observation
 from labtool.diagnosis.facts.parts import Dependencies
 from labtool.diagnosis.facts.second_look import FollowUp, is_unhealthy, timed_out
@@ -52,7 +52,7 @@ def _nodes_with_logs(topology: Topology, survey: Observation, parts: list[Part])
     if any(part.component in ELECTED for part in parts):
         nodes |= {node.name for node in topology.masters}
     if Part(ENDPOINT) in parts:
-        nodes |= {node.name for node in topology.balancers}
+        nodes |= {node.name for node in topology.balancers} | {*_hosts(Part(KUBE_VIP), survey)}
     return nodes
 
 

@@ -20,6 +20,7 @@ from labtool.diagnosis.facts.model import (
     DNS,
     ENDPOINT,
     ETCD,
+    KUBE_VIP,
     KUBEADM,
     KUBECTL,
     KUBELET,
@@ -294,6 +295,7 @@ def _connections(topology: Topology, node: Node, facts: NodeFacts) -> Iterator[S
             name = f"the {ENDPOINT} {address} (its load balancer, virtual IP or DNS name)"
             # A load balancer needs a moment to notice that an API server has failed.
             suspects += [*_api_servers(topology), *(Part(NODE, n.name) for n in topology.balancers)]
+            suspects += _kube_vips(topology)
         what = f"{node.name} cannot connect to {name}"
         error = f"{address}: {target['error']}"
         symptom = _symptom(what, error_kind(target["error"], Kind.REFUSED), *suspects, error=error)
@@ -345,6 +347,11 @@ def _tunnels(topology: Topology, node: Node, observation: Observation) -> Iterat
         yield replace(symptom, flow=Flow(node.name, address))
 
 
+def _kube_vips(topology: Topology) -> list[Part]:
+    components = ((node, c) for node in topology.masters for c in topology.components(node))
+    return [Part(KUBE_VIP, node.name) for node, c in components if c.name == KUBE_VIP]
+
+
 def _api_servers(topology: Topology) -> list[Part]:
     return [Part(API, node.name) for node in topology.masters]
 
@@ -356,6 +363,7 @@ def _api(topology: Topology, api: ApiFacts) -> Iterator[Symptom]:
     if api.error:
         kind = error_kind(api.error, Kind.REFUSED)
         balancers = [Part(BALANCER, node.name) for node in topology.balancers]
+        balancers += [Part(ENDPOINT), *_kube_vips(topology)] if topology.has_kube_vip else []
         kubeconfig = "the lab's kubeconfig" if topology.is_lab else "admin.conf"
         what = f"requests to the API with {kubeconfig} fail"
         yield _symptom(what, kind, Part(API), *_api_servers(topology), *balancers, error=api.error)

@@ -38,7 +38,7 @@ USES: dict[str, dict[str, Reads]] = {
     # client-go, util/certificate
     f"{KUBELET_PKI}/kubelet-client-current.pem": {"kubelet": Reads.AT_STARTUP},
     # client-go, tools/clientcmd: each process reads the data inside a kubeconfig once
-    "/etc/kubernetes/admin.conf": {"kubectl": Reads.ON_CHANGE},
+    "/etc/kubernetes/admin.conf": {"kubectl": Reads.ON_CHANGE, "kube-vip": Reads.AT_STARTUP},
     "/etc/kubernetes/super-admin.conf": {"kubectl": Reads.ON_CHANGE},
     "/etc/kubernetes/controller-manager.conf": {_KCM: Reads.AT_STARTUP},
     "/etc/kubernetes/scheduler.conf": {"kube-scheduler": Reads.AT_STARTUP},

@@ -19,7 +19,7 @@ from labtool.model.plan.components import (
 from labtool.model.plan.etcd_urls import is_only_override
 from labtool.model.plan.listeners import configured, section_of
 from labtool.model.plan.node import CLIENT_PORT, PEER_PORT, Node
-from labtool.model.plan.node_layout import local_proxy
+from labtool.model.plan.node_layout import layout_of, local_proxy
 from labtool.model.plan.topology import Topology
 from labtool.model.spec.node_settings import CONTROL_PLANE_TAINT
 
@@ -39,6 +39,7 @@ class DiscoveredTopology(Topology):
     # labtool cannot read the statistics of a load balancer that it did not configure.
     api_proxies = ()
     node_proxy = False
+    has_kube_vip = False
 
     @cached_property
     def etcd_members(self) -> tuple[Node, ...]:
@@ -100,6 +101,8 @@ class DiscoveredTopology(Topology):
         units = self.spec.discovered.units[node.name]
         if node.role is Role.MASTER:
             yield from (named(name, node.role) for name in CONTROL_PLANE)
+            if manifest := layout_of(self, node).kube_vip:
+                yield replace(named("kube-vip", node.role), where=manifest, ports=(), health="")
         if node.name in self.spec.discovered.etcd_members:
             yield self._etcd(node, is_unit="etcd" in units)
         if "haproxy" in units:

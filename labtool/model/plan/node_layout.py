@@ -22,6 +22,7 @@ class NodeLayout:
         kubeadm_config: the file from which Kubespray runs kubeadm on a control-plane node.
         by_kubespray: whether Kubespray manages the node, and so rewrites its files on each run.
         local_api: the `host:port` of its own API server or proxy, if it does not use the endpoint.
+        kube_vip: the manifest of kube-vip's static pod.
     """
 
     kubelet_config: str = "/var/lib/kubelet/config.yaml"
@@ -36,6 +37,7 @@ class NodeLayout:
     kubeadm_config: str = ""
     by_kubespray: bool = False
     local_api: str = ""
+    kube_vip: str = ""
 
     def is_main_environment(self, path: str) -> bool:
         """Return whether a file holds all flags of the kubelet or etcd, rather than extra ones."""

@@ -12,7 +12,7 @@ from dataclasses import replace
 
 from labtool.errors import UsageError
 from labtool.model.plan import subnets
-from labtool.model.plan.addons import ADD_ONS, REGISTRY
+from labtool.model.plan.addons import ADD_ONS, KUBE_VIP, REGISTRY
 from labtool.model.plan.components import Role
 from labtool.model.plan.host import HostFacts, pod_nameservers
 from labtool.model.plan.node import API_PORT, ROLE_LAYOUT, Node, build_node
@@ -53,15 +53,15 @@ def plan(  # noqa: PLR0913 - the inputs come from different sources
     nodes = _nodes(name, spec, cidrs)
     services = ipaddress.ip_network(networks.parts(spec.network.services)[0])
     # The virtual IP has the load balancers' address offset, just below the address of lb1.
-    virtual_ip = (
-        networks.host_addresses(cidrs, ROLE_LAYOUT[Role.LOAD_BALANCER][1])[0] if spec.lb > 1 else ""
-    )
+    offset = ROLE_LAYOUT[Role.LOAD_BALANCER][1]
+    virtual_ip = networks.host_addresses(cidrs, offset)[0] if spec.has_virtual_ip else ""
     api_address = virtual_ip or next(n.address for n in nodes if n.role in _API_ROLES)
     # As in kubeadm, the API has the first Service IP, and DNS the tenth.
     api_service = str(services[1])
     gateway = ",".join(networks.host_addresses(cidrs, 1))
-    # labtool.operations.addons.addon_change installs and records add-ons once the cluster is ready.
-    stored = replace(spec.stored(), kubernetes=spec.release, addons=())
+    # labtool.operations.addons.addon_change adds the others once the cluster is ready.
+    first_addons = tuple(name for name in spec.addons if name == KUBE_VIP.name)
+    stored = replace(spec.stored(), kubernetes=spec.release, addons=first_addons)
     topology = Topology(
         name=name,
         spec=stored,
@@ -153,8 +153,9 @@ def with_versions(topology: Topology, versions: Versions) -> Topology:
 
 
 def _nodes(lab: str, spec: LabSpec, cidrs: tuple[str, ...]) -> tuple[Node, ...]:
+    needs_balancer = spec.masters > 1 and KUBE_VIP.name not in spec.addons
     counts = {
-        Role.LOAD_BALANCER: spec.lb if spec.masters > 1 else 0,
+        Role.LOAD_BALANCER: spec.lb if needs_balancer else 0,
         Role.ETCD: spec.etcd,
         Role.MASTER: spec.masters,
         Role.WORKER: spec.workers,

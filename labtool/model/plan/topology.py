@@ -53,7 +53,7 @@ class Topology:
         endpoint: the `address:port` that nodes use to reach the API.
         api_port: the API's port on the host's 127.0.0.1, or 0 if there is a virtual IP.
         api_sans: the subject alternative names of the API server certificate.
-        virtual_address: the VRRP virtual IP. Empty unless there are two load balancers.
+        virtual_address: the API's virtual IP. Empty without two load balancers or kube-vip.
         etcd_initial_cluster: the original etcd members, in `--initial-cluster` format.
         host_address: the user's computer as nodes reach it, with one value per IP family. Empty in
             SSH labs and in labs of earlier releases.
@@ -286,6 +286,11 @@ class Topology:
     def node_proxy(self) -> bool:
         """Whether each Kubernetes node reaches the API through its own HAProxy."""
         return self.endpoint == NODE_PROXY_ENDPOINT
+
+    @property
+    def has_kube_vip(self) -> bool:
+        """Whether labtool runs kube-vip, so that the control-plane nodes share the virtual IP."""
+        return bool(self.virtual_address) and not self.balancers
 
     @property
     def api_proxies(self) -> tuple[Node, ...]:

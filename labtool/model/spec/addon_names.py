@@ -14,6 +14,8 @@ lazy import yaml
 from labtool import paths
 
 FILE = "addon.yaml"
+# This add-on provides the control-plane endpoint, so a lab has it from the start or never.
+KUBE_VIP = "kube-vip"
 # The keys of that file that only this module reads.
 KEYS = frozenset({"order", "aliases", "presets", "replaces", "docker_only"})
 _LAST = 1000

@@ -490,14 +490,21 @@ class LabSpec(Strict):
                 "lb: 2 requires multiple control-plane nodes, because a single one remains a "
                 "single point of failure; use 3-master, or omit lb"
             )
-        if self.lb > 1 and self.api_port:
+        if self.lb > 1 and addon_names.KUBE_VIP in self.addons:
+            raise ValueError("kube-vip replaces the load balancers; omit lb or the add-on")
+        if self.has_virtual_ip and self.api_port:
             raise ValueError(
-                "api_port: two load balancers cannot share a host port; omit api_port and "
-                "connect to their virtual IP"
+                "api_port: the nodes that share a virtual IP cannot share a host port; omit "
+                "api_port and connect to the virtual IP"
             )
-        if self.lb > 1 and networks.families(self.network.pods)[0] != networks.IPV4:
-            raise ValueError("lb: 2 supports only an IPv4 virtual IP; put IPv4 first")
+        if self.has_virtual_ip and networks.families(self.network.pods)[0] != networks.IPV4:
+            raise ValueError("lb: 2 and kube-vip support only an IPv4 virtual IP; put IPv4 first")
         return self
+
+    @property
+    def has_virtual_ip(self) -> bool:
+        """Whether the API's address moves between nodes."""
+        return self.lb > 1 or addon_names.KUBE_VIP in self.addons
 
     @model_validator(mode="after")
     def _valid_host_access(self) -> LabSpec:

@@ -14,7 +14,7 @@ from labtool.clients.kube.node_kubectl import kubectl
 from labtool.console import Console, Step, summarize
 from labtool.errors import LabtoolError, UsageError
 from labtool.model import render
-from labtool.model.plan.addons import ADD_ONS, REGISTRY, AddOn
+from labtool.model.plan.addons import ADD_ONS, KUBE_VIP, REGISTRY, AddOn
 from labtool.model.plan.node import Node
 from labtool.model.plan.planning import with_addons
 from labtool.model.plan.topology import Topology
@@ -79,6 +79,7 @@ def change(  # noqa: PLR0913 - two are for the user's own add-ons
         removed = [addon for name, addon in ADD_ONS.items() if name in unwanted]
         new = [addon for name, addon in ADD_ONS.items() if name in add and name not in installed]
         _require_supported(current, new)
+        require_same_endpoint(current, (*new, *removed))
         if removed or new or add_own or remove_own:
             require_running(current, provider, [node.name for node in current.cluster_nodes])
             _confirm_deleted_images(current, provider, console, removed, yes=yes)
@@ -107,6 +108,17 @@ def change(  # noqa: PLR0913 - two are for the user's own add-ons
 def _includes_exam_preset(names: Collection[str]) -> bool:
     """Return whether the names include all add-ons of a preset for a certification exam."""
     return any(set(preset).issubset(names) for preset in addon_names.presets().values())
+
+
+def require_same_endpoint(topology: Topology, changed: Collection[AddOn]) -> None:
+    """Raise UsageError if installing or removing these add-ons would move the API's address."""
+    if KUBE_VIP in changed:
+        option = "" if topology.has_kube_vip else f" --addon {KUBE_VIP.name}"
+        raise UsageError(
+            f"cannot {'remove' if topology.has_kube_vip else 'add'} kube-vip: the API endpoint "
+            f"of lab {topology.name} is fixed",
+            next_step=f"labtool create {topology.spec.topology} --name another{option}",
+        )
 
 
 def _require_supported(topology: Topology, add_ons: Sequence[AddOn]) -> None:

@@ -20,7 +20,7 @@ from labtool.console import Console, counted
 from labtool.errors import LabtoolError
 from labtool.model import pki, render
 from labtool.model.plan import api_urls, kvm
-from labtool.model.plan.addons import ADD_ONS
+from labtool.model.plan.addons import ADD_ONS, KUBE_VIP
 from labtool.model.plan.restarted import Restarted
 from labtool.model.plan.topology import Topology
 from labtool.model.spec.addon_directory import OwnAddOn
@@ -128,10 +128,12 @@ def fetch_addon_images(run: Run) -> None:
         if run.new:
             for own in run.own_addons:
                 image_load.pull(own.record.images, run.console)
-    not_installed = ADD_ONS.keys() - {addon.name for addon in run.topology.addons}
-    missing = [ADD_ONS[name] for name in requested if name in not_installed]
+    installed = () if run.new else run.topology.addon_names
+    missing = [ADD_ONS[name] for name in requested if name in ADD_ONS and name not in installed]
     if not missing:
         return
+    if not run.new:
+        addon_change.require_same_endpoint(run.topology, missing)
     with _release_new_lab_on_failure(run):
         image_access.require_for_add_ons(run.topology, missing)
         for addon in missing:
@@ -248,10 +250,12 @@ def _node_counts(topology: Topology) -> str:
 def configure_nodes(run: Run, *, overwrite_edits: bool) -> None:
     """Prepare the nodes and run the roles. With containers, Ansible starts up in parallel."""
     overlaps = run.provider.overlaps_with_roles and not (
-        run.topology.vm_nodes or run.topology.cri_o_nodes
+        run.topology.vm_nodes or run.topology.cri_o_nodes or run.topology.has_kube_vip
     )
     if not overlaps:
         prepare_nodes(run)
+    if run.topology.has_kube_vip and (run.created or not lab.is_ready(run.topology)):
+        _load_kube_vip(run)
     playbook = Playbook(
         "create",
         run.state,
@@ -276,6 +280,14 @@ def configure_nodes(run: Run, *, overwrite_edits: bool) -> None:
         raise
     run.changed += len(run.playbook.changed)
     (run.state / "logs" / "tasks.json").write_text(json.dumps(run.playbook.seconds, indent=1))
+
+
+def _load_kube_vip(run: Run) -> None:
+    """Load kube-vip's image before the roles run, because the cluster starts only with it."""
+    machines = [node.machine for node in run.available.cluster_nodes]
+    with run.console.step("Start the container runtimes") as step:
+        Playbook("containerd", run.state, limit=machines).start().follow(step.update)
+    addon_change.distribute_artifacts(run.available, run.provider, run.console, [KUBE_VIP])
 
 
 def _stop_on_crash_loop(run: Run, playbook: Playbook) -> AbstractContextManager[None]:

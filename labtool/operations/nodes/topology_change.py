@@ -99,7 +99,7 @@ def _default_name_for(
 
 
 def _check_role(topology: Topology, role: Role) -> None:
-    if role is Role.MASTER and not topology.balancers:
+    if role is Role.MASTER and not (topology.balancers or topology.has_kube_vip):
         raise UsageError(
             f"cannot add a control-plane node: lab {topology.name} has no load balancer",
             next_step="labtool create 3-master --name another",

@@ -10,7 +10,7 @@ from typing import Any, cast
 
 from labtool.console import Console
 from labtool.errors import ArtifactError, LabtoolError
-from labtool.model.spec import versions
+from labtool.model.spec import downloads, versions
 from labtool.model.spec.versions import Versions
 from labtool.provision.artifacts import patch_releases
 from labtool.provision.artifacts.binaries import builder
@@ -55,12 +55,14 @@ class Release:
 
 
 def current_kubeadm(version: str, scratch: Path, console: Console) -> Kubeadm:
-    """Return the kubeadm of the cluster's version, or else of another patch. Nothing is built.
+    """Return the kubeadm of the cluster's version, or else of another patch.
 
     Raises:
-        LabtoolError: it is not cached, and cannot be downloaded.
+        LabtoolError: it is not cached, and can be neither downloaded nor built.
     """
     pinned = versions.pinned(version)
+    if pinned and downloads.effective().source == "build":
+        obtain_parts([kubernetes_part(pinned)], console, nodes=False)
     try:
         return Kubeadm(patch_releases.kubeadm(version, console), version, scratch)
     except ArtifactError:

@@ -1,4 +1,4 @@
-"""Checks keepalived and the virtual IP that two load balancers share."""
+"""Checks the API's virtual IP, and keepalived if two load balancers share it."""
 
 from __future__ import annotations
 
@@ -51,17 +51,19 @@ def test_keepalived(node: NodeView) -> None:
 
 @keepalived_check(
     "LB-ADDRESS",
-    "exactly one load balancer has the virtual IP",
+    "exactly one node has the virtual IP",
     on=with_virtual_ip(once),
 )
 def test_address(lab: Lab) -> None:
-    addresses = {n.name: _addresses(lab.nodes[n.name].host) for n in lab.topology.balancers}
+    nodes = lab.topology.balancers or lab.topology.masters
+    kind = "control-plane node" if lab.topology.has_kube_vip else "load balancer"
+    addresses = {n.name: _addresses(lab.nodes[n.name].host) for n in nodes}
     holders = [name for name, own in addresses.items() if lab.topology.virtual_address in own]
     expect(
         len(holders) == 1,
-        f"exactly one load balancer must have the virtual IP {lab.topology.virtual_address}, "
+        f"exactly one {kind} must have the virtual IP {lab.topology.virtual_address}, "
         f"found {' and '.join(holders) or 'none'}",
-        tried="ip address show on each load balancer",
+        tried=f"ip address show on each {kind}",
         got="\n".join(f"{name}: {', '.join(own)}" for name, own in addresses.items()),
     )
 

@@ -29,6 +29,7 @@ from tests.helpers.e2e.breaks import (
     EXTERNAL_ETCD,
     HA_BATCHES,
     IPVS,
+    KUBE_VIP,
     NO_CNI,
     ONLY_IPV6,
     TWO_BALANCERS,
@@ -48,6 +49,7 @@ ALL_BATCHES = (
     WORKER,
     EXTERNAL_ETCD,
     TWO_BALANCERS,
+    KUBE_VIP,
     *DUAL_STACK,
     ONLY_IPV6,
     CALICO,
@@ -63,6 +65,7 @@ _LABS: dict[str, dict[str, Any]] = {
     WORKER.name: {"topology": "1-master-1-worker"},
     EXTERNAL_ETCD.name: {"topology": "1-master-3-etcd"},
     TWO_BALANCERS.name: {"topology": "2-master-1-etcd", "lb": 2},
+    KUBE_VIP.name: {"topology": "2-master-1-etcd", "addons": ["kube-vip"]},
     **{
         batch.name: {"topology": "1-master-1-worker", "network": {"family": "dual"}}
         for batch in DUAL_STACK
@@ -247,6 +250,13 @@ def test_verify_detects_cilium_faults(cilium_lab: Lab, batch: Batch) -> None:
 @pytest.mark.feature("two-load-balancers")
 def test_verify_detects_faults_on_two_load_balancers(pair_lab: Lab) -> None:
     _assert_detected(pair_lab, TWO_BALANCERS)
+
+
+@pytest.mark.e2e
+@pytest.mark.verify
+@pytest.mark.feature("kube-vip")
+def test_verify_detects_faults_of_kube_vip(kube_vip_lab: Lab) -> None:
+    _assert_detected(kube_vip_lab, KUBE_VIP)
 
 
 @pytest.mark.e2e

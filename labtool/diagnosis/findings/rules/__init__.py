@@ -26,6 +26,7 @@ from labtool.diagnosis.findings.rules import (
     expiry,
     host,
     kernel,
+    kube_vip,
     kubeconfigs,
     leases,
     local_proxy,
@@ -76,6 +77,7 @@ def _find(topology: Topology, observation: Observation) -> list[Finding]:
             findings += [finding for module in modules for finding in module.findings(view)]
     findings += [*network.small_mtus(views), *pod_network.missing_pod_routes(views)]
     findings += [
+        *kube_vip.findings(views),
         *leases.findings(topology, observation, views),
         *dns.findings(topology, observation),
     ]

@@ -9,6 +9,7 @@ from labtool.diagnosis.facts.model import (
     API,
     CONTROLLER_MANAGER,
     ETCD,
+    KUBE_VIP,
     KUBELET,
     SCHEDULER,
 )
@@ -135,7 +136,10 @@ def issue(view: NodeView, path: str, *phase: str, sans: Sequence[str] = ()) -> a
 def with_kubeadm(view: NodeView, path: str, *phase: str) -> Iterator[Item]:
     """Yield the action that replaces a credential, and the restarts that load it."""
     yield issue(view, path, *phase)
-    for name in _KUBECONFIGS.get(path, view.readers(path)):
+    readers = view.readers(path)
+    if path == _ADMIN:
+        readers = [name for name in readers if name == KUBE_VIP]
+    for name in _KUBECONFIGS.get(path) or readers:
         # etcd reads its certificate for each connection, so the quorum is not put at risk.
         if not (name == ETCD and view.facts.process(ETCD)):
             yield Restart(view.name, name)

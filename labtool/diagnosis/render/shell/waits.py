@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+from labtool.diagnosis.facts.model import ETCD
 from labtool.diagnosis.facts.observation import Instance
 from labtool.diagnosis.findings.node_view import NodeView
 from labtool.diagnosis.findings.rules.cni_config import is_own
 from labtool.diagnosis.plans import actions
 from labtool.diagnosis.render.shell.on_node import commands
 from labtool.diagnosis.render.shell.words import WAIT_SECONDS, Commands, command, until
-from labtool.model.plan.components import KUBELET_PORT, RunsAs
+from labtool.model.plan.components import CONTROL_PLANE, KUBELET_PORT, RunsAs
 
 _CURL = ("curl", "-sgk", "-m5", "--noproxy", "*", "-o", "/dev/null")
 # Sends a query for an A record, and fails unless the response code is NOERROR (RFC 1035, 4.1).
@@ -38,15 +39,16 @@ def _restart(action: actions.Restart, view: NodeView) -> Commands:
     if component.runs_as is not RunsAs.STATIC_POD:
         namespace, _, workload = component.where.split("/")
         pods = ("--name", f"^{workload}-")
-    elif view.proxy and view.proxy.name == action.component:
+    elif action.component not in {*CONTROL_PLANE, ETCD}:  # only kubeadm's pods have that label
         pods = ("--name", f"^{action.component}-{view.name}$")
     # Removing the sandbox needs no API, runs the init containers again, and ends a back-off.
     listing = command("crictl", "pods", "-q", "--namespace", f"^{namespace}$", *pods)
-    restart = [f"{listing} | xargs -r crictl -t 60s rmp -f"]
+    removal = f"{listing} | xargs -r crictl -t 60s rmp -f"
+    restart = [until(removal)]  # it fails if the kubelet removes a container at the same time
     if action.component == view.topology.pod_network:  # it writes its configuration again
         own = (path for path in view.facts.files or () if path.startswith("/etc/cni/net.d/"))
         return Commands(restart, replaces=[path for path in own if is_own(view, path)])
-    return Commands(restart, undo=restart)
+    return Commands(restart, undo=[removal])
 
 
 @commands.register

@@ -17,6 +17,7 @@ from labtool.model.plan.component_types import (
     Component,
     Port,
     Role,
+    RunsAs,
     workload,
 )
 from labtool.model.spec import addon_names
@@ -114,6 +115,8 @@ def _component(name: str, data: Mapping[str, Any]) -> Component:
         "roles": frozenset(map(Role, data.get("roles", CLUSTER))),
         "ports": tuple(Port(**p | {"bind": Bind[p["bind"]]}) for p in data.get("ports", ())),
     }
+    if data["where"].startswith("/"):
+        return Component(name, runs_as=RunsAs.STATIC_POD, **values)
     return workload(name, **values)
 
 

@@ -13,6 +13,7 @@ from tests.helpers.e2e.breaks import (
     ip_families,
     ipvs,
     keepalived,
+    kube_vip,
     kubelets,
     metallb,
     metrics,
@@ -51,6 +52,8 @@ WORKER = configuration.WORKER
 EXTERNAL_ETCD = external_etcd.BATCH
 # For a lab with two load balancers.
 TWO_BALANCERS = keepalived.BATCH
+# For a lab with kube-vip.
+KUBE_VIP = kube_vip.BATCH
 
 # For dual-stack and IPv6-only labs.
 DUAL_STACK = (ip_families.NETWORK, ip_families.SERVICES, ip_families.KERNEL)
@@ -91,6 +94,7 @@ __all__ = [
     "EXTERNAL_ETCD",
     "HA_BATCHES",
     "IPVS",
+    "KUBE_VIP",
     "NO_CNI",
     "ONLY_IPV6",
     "TWO_BALANCERS",

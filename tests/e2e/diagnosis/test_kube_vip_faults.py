@@ -1,0 +1,131 @@
+"""kube-vip in a kubeadm cluster that labtool reaches only over SSH."""
+
+import re
+
+import pytest
+
+from tests.helpers.e2e.accidents import Operator
+from tests.helpers.e2e.harness import until
+
+pytestmark = [pytest.mark.e2e, pytest.mark.kubeadm, pytest.mark.feature("kube-vip")]
+
+MASTERS = ("m1", "m2", "m3")
+MANIFEST = "/etc/kubernetes/manifests/kube-vip.yaml"
+ROOT = "kubectl --kubeconfig=/etc/kubernetes/super-admin.conf --server=https://$(uname -n):6443"
+LEASE = f"{ROOT} -n kube-system patch lease plndr-cp-lock --type=merge -p"
+BIND = f"{ROOT} create clusterrolebinding kubeadm:cluster-admins --clusterrole=cluster-admin"
+
+
+def edit(expression):
+    return f"cp {MANIFEST} /root/kube-vip.yaml; sed -i '{expression}' {MANIFEST}"
+
+
+INIT_WITH_ADMIN_CONF = f"""
+kubeadm reset phase cleanup-node; rm -rf /var/lib/etcd/member
+install -D -m 600 /var/lib/labtool/kube-vip.yaml {MANIFEST}
+! timeout 100 kubeadm init --config /var/lib/labtool/kubeadm.yaml
+"""
+RESTORE = f"cat /root/kube-vip.yaml >{MANIFEST}"
+# The nodes, the fault, its undo, and the expected cause.
+FAULTS = {
+    "interface": (
+        "all",
+        edit("s/eth0/ens192/"),
+        RESTORE,
+        "vip_interface in .* is ens192, which does not exist",
+    ),
+    "kubeconfig-of-init": (
+        "joined",
+        edit("s|path: /etc/kubernetes/admin|path: /etc/kubernetes/super-admin|"),
+        RESTORE,
+        "volume kubeconfig in .*kube-vip.yaml on m[23] .*super-admin.conf",
+    ),
+    "kubeconfig-denied": (
+        "m1",
+        f"{ROOT} delete clusterrolebinding kubeadm:cluster-admins",
+        f"{BIND} --group=kubeadm:cluster-admins",
+        "clusterrolebinding kubeadm:cluster-admins was deleted",
+    ),
+    "no-leader": (
+        "m1",
+        LEASE + """ '{"spec": {"holderIdentity": "gone", "leaseDurationSeconds": 9000}}'""",
+        LEASE + """ '{"spec": {"holderIdentity": ""}}'""",
+        "no node has the virtual IP",
+    ),
+    "two-leases": (
+        "standby",
+        edit("s/plndr-cp-lock/other-lock/"),
+        RESTORE,
+        "m. and m. have the virtual IP .* at the same time",
+    ),
+}
+
+
+@pytest.fixture(scope="module")
+def lab(labs):
+    lab = labs.create("3-master", "stock-vip", "--stock", "--addon", "kube-vip", timeout=1800)
+    lab.verified("LB")
+    for node in MASTERS:  # kube-vip's own generator writes no labels
+        lab.script(node, f"sed -i '/^  labels:/,+2d' {MANIFEST}")
+    yield lab
+    lab.delete()
+
+
+@pytest.fixture(scope="module")
+def operator(lab, tmp_path_factory):
+    operator = Operator(lab, tmp_path_factory.mktemp("operator"), over_ssh=True)
+    wait_until_healthy(operator)
+    return operator
+
+
+def wait_until_healthy(operator):
+    until(lambda: not operator.run("status").code, 240, "the cluster is healthy")
+
+
+def select(lab, nodes):
+    show = f"ip address show to {lab.topology['virtual_address']}"
+    standby = [node for node in MASTERS if not lab.script(node, show)][:1]
+    return {"all": MASTERS, "joined": ["m2"], "m1": ["m1"], "standby": standby}[nodes]
+
+
+@pytest.mark.parametrize("name", FAULTS)
+def test_status_names_a_fault(lab, operator, name):
+    nodes, fault, undo, cause = FAULTS[name]
+    selected = select(lab, nodes)
+
+    def is_named():
+        causes = operator.run("status", "--json").data["causes"]
+        return causes and re.search(cause, causes[0]["what"]) and causes
+
+    try:
+        for node in selected:
+            lab.script(node, fault)
+        causes = until(is_named, 75, cause)
+    finally:
+        for node in selected:
+            lab.script(node, undo)
+        wait_until_healthy(operator)
+    assert len(causes) == 1
+
+
+def test_planned_renewal_restarts_kube_vip(lab, operator):
+    before = {node: lab.script(node, "pidof kube-vip") for node in MASTERS}
+    for stage in operator.run("plan renew-certs", "--json").data["stages"]:
+        operator.paste(stage["script"])
+    wait_until_healthy(operator)
+    assert all(lab.script(node, "pidof kube-vip") != before[node] for node in MASTERS)
+
+
+def test_status_names_the_kubeconfig_that_init_needs(labs, tmp_path):
+    lab = labs.create("1-node", "vip-init", "--stock", "--addon", "kube-vip", timeout=1800)
+    operator = Operator(lab, tmp_path, over_ssh=True)
+    lab.script("m1", INIT_WITH_ADMIN_CONF)
+
+    def is_named():
+        result = operator.run("status", "--json")
+        operator.run("status", "--save=/tmp/w/rec/kube-vip-during-init.json.xz")
+        print(operator.run("status"), flush=True)
+        return result.out and [c["id"] for c in result.data["causes"]] == ["kube-vip-during-init"]
+
+    until(is_named, 90, "the only cause is kube-vip's kubeconfig")
+    lab.delete()
