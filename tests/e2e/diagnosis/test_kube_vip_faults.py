@@ -20,10 +20,14 @@ def edit(expression):
     return f"cp {MANIFEST} /root/kube-vip.yaml; sed -i '{expression}' {MANIFEST}"
 
 
+# Where kubeadm stalls if it creates the binding of admin.conf through the virtual IP.
 INIT_WITH_ADMIN_CONF = f"""
 kubeadm reset phase cleanup-node; rm -rf /var/lib/etcd/member
+ip -4 address flush dev eth0 to VIRTUAL_IP
 install -D -m 600 /var/lib/labtool/kube-vip.yaml {MANIFEST}
-! timeout 100 kubeadm init --config /var/lib/labtool/kubeadm.yaml
+for phase in "certs all" "kubeconfig all" "etcd local" "control-plane all" kubelet-start; do
+  kubeadm init phase $phase --config /var/lib/labtool/kubeadm.yaml
+done
 """
 RESTORE = f"cat /root/kube-vip.yaml >{MANIFEST}"
 # The nodes, the fault, its undo, and the expected cause.
@@ -119,12 +123,10 @@ def test_planned_renewal_restarts_kube_vip(lab, operator):
 def test_status_names_the_kubeconfig_that_init_needs(labs, tmp_path):
     lab = labs.create("1-node", "vip-init", "--stock", "--addon", "kube-vip", timeout=1800)
     operator = Operator(lab, tmp_path, over_ssh=True)
-    lab.script("m1", INIT_WITH_ADMIN_CONF)
+    lab.script("m1", INIT_WITH_ADMIN_CONF.replace("VIRTUAL_IP", lab.topology["virtual_address"]))
 
     def is_named():
         result = operator.run("status", "--json")
-        operator.run("status", "--save=/tmp/w/rec/kube-vip-during-init.json.xz")
-        print(operator.run("status"), flush=True)
         return result.out and [c["id"] for c in result.data["causes"]] == ["kube-vip-during-init"]
 
     until(is_named, 90, "the only cause is kube-vip's kubeconfig")

@@ -90,6 +90,8 @@ def _find(topology: Topology, observation: Observation) -> list[Finding]:
         *cluster.findings(topology, observation),
         *datastore.findings(topology, observation),
     ]
+    if any(finding.id == "kube-vip-during-init" for finding in findings):
+        findings = [finding for finding in findings if finding.id != "etcd-data-lost"]
     started = list(operations.findings(views))
     if any(operation.id == "recovery-in-progress" for operation in started):
         findings = [replace(finding, advice="") for finding in findings]

@@ -12,11 +12,12 @@ from labtool.console import shell_word
 from labtool.diagnosis.commands import kubectl, logs
 from labtool.diagnosis.facts import upstream_errors
 from labtool.diagnosis.facts.manifests import mappings, read_manifest
-from labtool.diagnosis.facts.model import ENDPOINT, KUBE_VIP, Part
+from labtool.diagnosis.facts.model import ENDPOINT, EVERYTHING, KUBE_VIP, Part
 from labtool.diagnosis.facts.observation import Instance
 from labtool.diagnosis.facts.parsing import InvalidFileError
-from labtool.diagnosis.findings.model import Finding, Weight
+from labtool.diagnosis.findings.model import DAY, Finding, Weight
 from labtool.diagnosis.findings.node_view import NodeView
+from labtool.diagnosis.findings.rules.credentials import chain_of
 from labtool.model.plan.addons import KUBE_VIP_LEASE
 from labtool.provision.providers import join_names
 
@@ -170,13 +171,18 @@ def _waits_for_init(own: _Candidate) -> Iterator[Finding]:
     view = own.view
     if view.stored.get("cluster") or not _ADMIN_DENIED.search(own.error):
         return
+    # An older cluster in this state has lost its data.
+    created = (ca.not_valid_before_utc for ca in chain_of(view, f"{view.certificates_dir}/ca.crt"))
+    if not any(view.facts.time - time.timestamp() < DAY for time in created):
+        return
     yield view.finding(
         "kube-vip-during-init",
         Weight.FAULT,
         f"{own.path} on {view.name} mounts admin.conf, which has no permissions until kubeadm "
         "init has reached the API through the virtual IP",
-        [KUBE_VIP, Part(ENDPOINT)],
+        [KUBE_VIP, Part(ENDPOINT), EVERYTHING],
         f"grep -A1 hostPath {own.path}",
+        details=("If kubeadm init had already finished, etcd has lost its data instead.",),
         comes_first=True,
         file=own.path,
         actual="/etc/kubernetes/admin.conf",

@@ -7,7 +7,7 @@ from dataclasses import replace
 
 from labtool.diagnosis.facts import kubeadm_facts
 from labtool.diagnosis.facts.corrections import restores_value
-from labtool.diagnosis.facts.model import API, DNS, KUBEADM, PROXY, Part
+from labtool.diagnosis.facts.model import API, DNS, KUBE_VIP, KUBEADM, PROXY, Part
 from labtool.diagnosis.facts.observation import Observation
 from labtool.diagnosis.facts.parsing import Edit, edits, mapping
 from labtool.diagnosis.findings.model import Finding, Weight, about_object
@@ -50,6 +50,8 @@ def _object(topology: Topology, managed: Json) -> Iterator[Finding]:
         weight = Weight.CHANGE if parts == (Part(KUBEADM),) else Weight.DEFECT
         if name == _KUBELET_BINDING:
             parts = (Part(API),)
+        if name == "kubeadm:cluster-admins":  # kube-vip uses admin.conf
+            parts += (Part(KUBE_VIP),)
         is_plugin = parts == (Part(topology.pod_network),) and not topology.configures_cluster
         if is_plugin and kind == "daemonset":  # its other objects then do not matter
             weight = Weight.FAULT
