@@ -18,7 +18,7 @@ from labtool.provision.providers import Provider
 lazy from labtool.clients.kube import readiness
 lazy from labtool.model import render
 
-_REJECT_PEERS = ("systemctl", "restart", "etcd-begin")
+REJECT_PEERS = ("systemctl", "restart", "etcd-begin")
 _SCRIPT, _TEMPORARY_SCRIPT = "/usr/local/sbin/etcd-begin", "/run/labtool/etcd-begin"
 _UNIT = "systemd/system/etcd-begin.service"
 
@@ -64,7 +64,7 @@ def together(
 
     def start_member(node: Node) -> None:
         # If this fails, the members still start, only a few seconds later.
-        provider.execute(topology, node, [*_REJECT_PEERS])
+        provider.execute(topology, node, [*REJECT_PEERS])
         start(node)
 
     parallel.each(start_member, nodes)

@@ -13,7 +13,7 @@ from labtool.clients.kube.workloads import is_ready
 from labtool.console import Console, summarize
 from labtool.diagnosis.facts import setup_reader
 from labtool.diagnosis.facts.manifests import manifest_flags
-from labtool.diagnosis.facts.model import API
+from labtool.diagnosis.facts.model import API, ETCD
 from labtool.diagnosis.facts.setup import SYSTEM, Setup
 from labtool.diagnosis.render.shell.script import Logins
 from labtool.errors import LabtoolError, UsageError
@@ -25,6 +25,7 @@ from labtool.model.spec.lab_spec import LabSpec
 from labtool.model.state import lab, operations
 from labtool.node_scripts.redaction import MARK
 from labtool.operations import lifecycle, lookup, power
+from labtool.operations.etcd import start
 from labtool.operations.lifecycle import stock, target
 from labtool.operations.lifecycle.crash_watch import COMPONENTS, CrashWatch
 from labtool.provision.artifacts import patch_releases
@@ -164,6 +165,8 @@ class _Copier:
             with console.step("Copy the nodes' files"):
                 if etcd:
                     etcd_release.replace_external(self._provider, copy, etcd)
+                if any(ETCD in own.static_pods for own in changes.values()):
+                    start.install_temporary_unit(copy, self._provider)
                 parallel.each(
                     lambda node: node_files.install(self._provider, copy, node, changes[node]),
                     changes,

@@ -5,9 +5,11 @@ from __future__ import annotations
 import shlex
 from dataclasses import dataclass, field
 
+from labtool.diagnosis.facts.model import ETCD
 from labtool.diagnosis.facts.setup import NodeSetup
 from labtool.model.plan.node import Node
 from labtool.model.plan.topology import Topology
+from labtool.operations.etcd import start
 from labtool.operations.restart import pods_and_units
 from labtool.provision.host import uploads
 from labtool.provision.providers import Provider
@@ -57,7 +59,10 @@ def install(provider: Provider, topology: Topology, node: Node, changes: Changes
     # The API server stops before its etcd member, or it would wait for that.
     script = pods_and_units.remove_script(*sorted(changes.static_pods, reverse=True))
     lines = ["tar -xmf - -C /", *map(shlex.join, changes.commands)]
-    lines += ["systemctl daemon-reload", "systemctl start kubelet"]
+    lines.append("systemctl daemon-reload")
+    if ETCD in changes.static_pods:
+        lines.append(shlex.join(start.REJECT_PEERS))
+    lines.append("systemctl start kubelet")
     files = {path.lstrip("/"): text.encode() for path, text in changes.files.items()}
     argv = ["sh", "-ec", f"{{ {script} }} </dev/null\n" + "\n".join(lines)]
     run_with_input(provider, topology, node, argv, uploads.as_tar(files, mode=0o600)).require(

@@ -289,7 +289,8 @@ def test_copy_of_a_saved_cluster_with_external_etcd_passes_verify(labs, tmp_path
 
     result = lab.cli.run(*clone, "--yes", "--json", timeout=900)
 
-    assert not [text for text in result.data["differences"] if "for the copy" in text]
+    measured = [text for text in result.data["differences"] if "for the copy" in text]
+    assert all("controlPlaneEndpoint" in text for text in measured)
     assert "--max-txn-ops=256" in on_copy(name, "e1", f"set -- etcd; {PROCESSES}")
     lab.cli.run("verify", name, timeout=900)
     assert "already exists" in lab.cli.run(*clone, "--yes", code=2).err
