@@ -635,6 +635,17 @@ init_cluster() {
   install -D -m 600 /etc/kubernetes/admin.conf /root/.kube/config
 }
 
+# init_cluster_with 'FIELD: VALUE': create a cluster with Flannel, and with this top-level ClusterConfiguration field
+init_cluster_with() {
+  sed -e "/^${1%%:*}:/d" -e "/^kind: ClusterConfiguration/a $1" /root/kubeadm-config.yaml >/run/kubeadm-config.yaml
+  kubeadm init --config /run/kubeadm-config.yaml --skip-token-print
+  install -D -m 600 /etc/kubernetes/admin.conf /root/.kube/config
+  kc apply -f /etc/kubernetes/addons/kube-flannel.yaml
+}
+
+# cluster_configuration: print the ClusterConfiguration that kubeadm has stored
+cluster_configuration() { kc -n kube-system get configmap kubeadm-config -o 'jsonpath={.data.ClusterConfiguration}'; }
+
 # install_packages VERSION NAME...: install and hold Kubernetes packages
 install_packages() {
   local names=("${@:2}")

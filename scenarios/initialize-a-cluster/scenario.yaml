@@ -46,7 +46,7 @@ checks:
       en: The cluster uses the required settings
       ru: Кластер создан с заданными параметрами
     look: |
-      config=$(kc -n kube-system get configmap kubeadm-config -o 'jsonpath={.data.ClusterConfiguration}')
+      config=$(cluster_configuration)
       for setting in "kubernetesVersion: $VERSION" "controlPlaneEndpoint: ${API_ENDPOINT%:6443}" \
         "podSubnet: $POD_CIDR" "serviceSubnet: $SERVICE_CIDR"; do
         grep -qwF "$setting" <<<"$config" || found "kubeadm-config lacks $setting"
