@@ -44,8 +44,8 @@ checks:
         jq -r '[.certificates[] | select(.residualTime < 300 * 86400) | .name] | join(", ")')
       [ -z "$early" ] || found "these expire within 300 days: $early"
     advice:
-      en: kubeadm certs check-expiration
-      ru: kubeadm certs check-expiration
+      en: the output of kubeadm certs check-expiration
+      ru: вывод kubeadm certs check-expiration
   - points: 2
     where: m1
     claim:

@@ -222,8 +222,8 @@ def cilium_lab(cilium_images: None, labs: Labs) -> Lab:
 
 @pytest.fixture(scope="session")
 def addons_lab(labs: Labs) -> Lab:
-    """One control-plane node and one worker with all add-ons except those of `cloud_lab`."""
-    names = [name for name in ADD_ONS if name not in {"cloud-controller", "dashboard"}]
+    """One control-plane node and one worker with all add-ons that have no lab of their own."""
+    names = [name for name in ADD_ONS if name not in {"cloud-controller", "dashboard", "kube-vip"}]
     options = [arg for name in names for arg in ("--addon", name)]
     labs.cli.run("artifacts", "build", *options, timeout=3600)
     return labs.create("1-master-1-worker", "addons", *options)

@@ -32,4 +32,5 @@ parts:
     binaries: {kube-vip: github.com/kube-vip/kube-vip}
     seconds: 150
     ldflags: -X main.Version={version}
+    released_image: {name: ghcr.io/kube-vip/kube-vip}
     image: {path: /kube-vip}

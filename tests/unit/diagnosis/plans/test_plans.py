@@ -137,7 +137,9 @@ def test_kubelet_is_restarted_after_the_api_server_that_it_has_lost():
 )
 def test_edited_static_pod_is_recreated_if_the_kubelet_has_not_registered(name):
     text = first_cause(load(name)).repair.script
-    pattern = r"(?s)\nsed .*\nsystemctl restart kubelet\ncrictl pods [^\n]*component=kube-apiserver"
+    pattern = (
+        r"(?s)\nsed .*\nsystemctl restart kubelet\nuntil crictl pods [^\n]*component=kube-apiserver"
+    )
     assert re.search(pattern, text)
 
 

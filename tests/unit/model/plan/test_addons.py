@@ -15,7 +15,7 @@ from labtool.clients.kube import workloads
 from labtool.errors import LabtoolError
 from labtool.model import render
 from labtool.model.plan import node_storage, planning
-from labtool.model.plan.addons import ADD_ONS, AddOn
+from labtool.model.plan.addons import ADD_ONS, KUBE_VIP, AddOn
 from labtool.model.plan.cni import NETWORKS
 from labtool.model.plan.components import RunsAs
 from labtool.model.plan.planning import with_spec
@@ -125,12 +125,12 @@ def test_only_enabled_addons_contribute_components_and_files(
     assert not names & {c.name for c in three_masters.components(master)}
     assert names <= {c.name for c in full.components(master)}
     written = files(full, tmp_path)
-    # An add-on without components only installs binaries on the nodes.
+    # An add-on without components only installs binaries. A role writes kube-vip's static pod.
     assert {Path(path).parent.name for path in written} == {
-        a.name for a in ADD_ONS.values() if a.components
+        a.name for a in ADD_ONS.values() if a.components and a is not KUBE_VIP
     }
     text = "".join(written.values())
-    for add_on in ADD_ONS.values():
+    for add_on in (add_on for add_on in ADD_ONS.values() if add_on is not KUBE_VIP):
         assert all(f"image: {image}\n" in text for image in add_on.images.values())
         assert all(f'"{directory}"' in text for directory in add_on.directories)
 
@@ -337,9 +337,24 @@ def test_metallb_excludes_all_cni_interfaces(three_masters: Topology, tmp_path: 
     assert not re.search("|".join(excluded), "eth0")
 
 
-def test_topology_starts_without_addons_and_keeps_installed_ones() -> None:
+def test_topology_starts_with_no_addon_but_kube_vip_and_keeps_installed_ones() -> None:
     planned = plan("1-node", addons=list(ADD_ONS))
-    assert planned.addons == ()
+    assert planned.addons == (KUBE_VIP,)
     full = with_all(planned)
     assert with_spec(full, lab_yaml.build({"topology": "1-node"})).addons == full.addons
     assert Topology.from_dict(full.as_dict()).addons == tuple(ADD_ONS.values())
+
+
+def test_kube_vip_replaces_the_load_balancer_node():
+    lab = plan("3-master", addons=["kube-vip"])
+    assert (lab.balancers, lab.endpoint) == ((), f"{lab.virtual_address}:6443")
+    assert lab.virtual_address in lab.api_sans
+
+
+@pytest.mark.parametrize(
+    ("settings", "error"),
+    [({"lb": 2}, "replaces the load balancers"), ({"api_port": 7443}, "port")],
+)
+def test_kube_vip_rejects_settings_of_a_load_balancer(settings, error):
+    with pytest.raises(LabtoolError, match=error):
+        plan("3-master", addons=["kube-vip"], **settings)

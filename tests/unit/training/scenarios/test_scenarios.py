@@ -86,7 +86,7 @@ def test_scenario_reports_too_small_lab_as_unsupported() -> None:
         scenario = ALL[0].model_copy(update={"topology": topology_, "balancers": balancers})
         assert runner.unmet_requirements(scenario)
     assert not runner.unmet_requirements(
-        ALL[0].model_copy(update={"topology": "1-node", "addons": ()})
+        ALL[0].model_copy(update={"topology": "1-node", "addons": (), "blank": False})
     )
 
 
