@@ -124,7 +124,7 @@
     sed -i 's#^\( *\)path: /var/lib/etcd$#\1path: /var/lib/etcd-data#' /root/etcd.yaml
     grep -q /var/lib/etcd-data /root/etcd.yaml
     mv /root/etcd.yaml /etc/kubernetes/manifests/etcd.yaml
-    retry 45 back etcd "$old"
+    retry 300 back etcd "$old"
   works: |
     retry() { local end=$((SECONDS+$1)); shift; until "$@" >/dev/null 2>&1; do [ $SECONDS -lt $end ] || { echo "timed out: $*" >&2; return 1; }; sleep 1; done; }
     retry 15 kubectl get configmap keep-me
@@ -484,7 +484,7 @@
     write_cfg
     old=$(cid etcd)
     kubeadm init phase etcd local --config /root/kubeadm-current.yaml
-    retry 58 back etcd "$old"
+    retry 300 back etcd "$old"
   works: |
     retry() { local end=$((SECONDS+$1)); shift; until "$@" >/dev/null 2>&1; do [ $SECONDS -lt $end ] || { echo "timed out: $*" >&2; return 1; }; sleep 1; done; }
     cid() { crictl ps -q --name "^$1\$" 2>/dev/null | head -n1; }

@@ -39,14 +39,15 @@ def node_files(store: Store, lab: dict[str, Any], node: dict[str, Any]) -> list[
     # kubeadm generates the cluster's keys, except those of an external etcd.
     if (lab["spec"].get("blank") or lab["spec"].get("stock")) and node["role"] != "etcd":
         is_etcd_client = lab["etcd_external"] and node["role"] == "master"
-        return access + (_etcd_client_files(store, lab, node) if is_etcd_client else [])
+        return access + (_etcd_client_files(store, lab) if is_etcd_client else [])
     if node["role"] in {"master", "worker"}:
         access += user_access.kubeconfig_files(store, lab, node["name"])
     return _cluster_files(store, lab, node) + access
 
 
-def _etcd_client_files(store: Store, lab: dict[str, Any], node: dict[str, Any]) -> list[NodeFile]:
+def _etcd_client_files(store: Store, lab: dict[str, Any]) -> list[NodeFile]:
     """Return the files that kubeadm needs for an external etcd, where it does not reset them."""
+    node = lab["masters"][0]  # kubeadm join copies this node's files to the others
     client = store.leaf(node["name"], node_leaves(lab, node)["apiserver-etcd-client"])
     authority = NodeFile(f"{EXTERNAL_ETCD_PKI}/ca.crt", store.authority("etcd-ca").certificate)
     return [authority, *_pair_files(f"{EXTERNAL_ETCD_PKI}/client", client)]

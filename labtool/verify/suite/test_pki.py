@@ -14,6 +14,7 @@ from labtool.clients.nodes.probe_job import PKI
 from labtool.diagnosis.facts.model import CERTIFICATES, Kind
 from labtool.model.pki import rules, x509_info
 from labtool.model.pki.certificates import RENEW_BEFORE
+from labtool.model.plan.topology import Topology
 from labtool.verify import configuration
 from labtool.verify.check_registry import check
 from labtool.verify.model import (
@@ -46,9 +47,16 @@ KUBECONFIGS = {
 pki_check = partial(check, subject=CERTIFICATES)
 
 
+def _has_etcd_files(topology: Topology) -> bool:
+    """Return whether the control plane keeps etcd's CA and client certificate in its PKI."""
+    return not (topology.by_kubeadm and topology.etcd_external)
+
+
 def leaves(node: NodeView) -> tuple[str, ...]:
     """Return the leaf certificates that a node should have in /etc/kubernetes/pki."""
     control_plane = LEAVES if node.is_master else ()
+    if not _has_etcd_files(node.topology):
+        control_plane = tuple(leaf for leaf in control_plane if leaf != "apiserver-etcd-client")
     return control_plane + (MEMBER_LEAVES if node.node in node.topology.etcd_members else ())
 
 
@@ -232,10 +240,11 @@ def test_kubeconfigs(node: NodeView) -> None:
 @pki_check("PKI-ONE-CA", "all nodes trust the same CAs", component="kube-apiserver")
 def test_one_ca(lab: Lab) -> None:
     external_members = lab.etcd_members if lab.topology.etcd_external else []
+    etcd_clients = lab.masters if _has_etcd_files(lab.topology) else []
     for name, holders in (
         ("ca.crt", lab.cluster),
         ("front-proxy-ca.crt", lab.masters),
-        ("etcd/ca.crt", [*lab.masters, *external_members]),
+        ("etcd/ca.crt", [*etcd_clients, *external_members]),
     ):
         _expect_identical(holders, f"{PKI}/{name}")
 
