@@ -54,7 +54,7 @@ def _has_etcd_files(topology: Topology) -> bool:
 
 def leaves(node: NodeView) -> tuple[str, ...]:
     """Return the leaf certificates that a node should have in /etc/kubernetes/pki."""
-    control_plane = LEAVES if node.is_master else ()
+    control_plane: tuple[str, ...] = LEAVES if node.is_master else ()
     if not _has_etcd_files(node.topology):
         control_plane = tuple(leaf for leaf in control_plane if leaf != "apiserver-etcd-client")
     return control_plane + (MEMBER_LEAVES if node.node in node.topology.etcd_members else ())
