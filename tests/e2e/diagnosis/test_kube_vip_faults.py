@@ -126,8 +126,8 @@ def test_status_names_the_kubeconfig_that_init_needs(labs, tmp_path):
     lab.script("m1", INIT_WITH_ADMIN_CONF.replace("VIRTUAL_IP", lab.topology["virtual_address"]))
 
     def is_named():
-        result = operator.run("status", "--json")
-        return result.out and [c["id"] for c in result.data["causes"]] == ["kube-vip-during-init"]
+        causes = operator.run("status", "--json").data["causes"]
+        return [f["id"] for cause in causes for f in cause["findings"]] == ["kube-vip-during-init"]
 
     until(is_named, 90, "the only cause is kube-vip's kubeconfig")
     lab.delete()
