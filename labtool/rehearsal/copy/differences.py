@@ -40,7 +40,8 @@ def measured(
     sources = {"": "", **{name: group[0] for name, group in originals.items()}}
     expected = {name: translate.data(documents.get(source, {})) for name, source in sources.items()}
     changes = settings.changes(expected, settings.of_cluster(copy.setup))
-    yield from (f"for the copy, {change}" for change in changes)
+    # That flag can list the same members in another order.
+    yield from (f"for the copy, {c}" for c in changes if c.edit.name != "--initial-cluster")
 
 
 def grouped(nodes_by_sentence: Mapping[str, Sequence[str]]) -> Iterator[str]:

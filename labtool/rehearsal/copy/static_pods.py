@@ -76,6 +76,10 @@ def _adapted(pair: NodePair, component: str) -> Json:
     text = pair.translate(pair.original.manifest(component))
     if component == API:  # the lab's load balancer and clients use the default port
         text = Translation({manifest_flags(text).get("secure-port", ""): str(API_PORT)})(text)
+    if component == ETCD:  # kubeadm lists the members in any order, which needs no restart
+        theirs, own = map(_initial_cluster, (text, pair.built.manifest(ETCD)))
+        if own and {*theirs.split(",")} == {*own.split(",")}:
+            text = text.replace(f"={theirs}", f"={own}")
     try:
         pod: Json = pair.translate.data(read_manifest(manifest_path(component), text).pod)
         container = pod["spec"]["containers"][0]
@@ -91,6 +95,10 @@ def _adapted(pair: NodePair, component: str) -> Json:
     if container.get("imagePullPolicy") == "Always":
         container["imagePullPolicy"] = "IfNotPresent"
     return pod
+
+
+def _initial_cluster(manifest: str) -> str:
+    return manifest_flags(manifest).get("initial-cluster", "")
 
 
 def _host_paths(pod: Json) -> list[Json]:

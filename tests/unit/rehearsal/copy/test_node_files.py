@@ -225,3 +225,17 @@ def test_containerd_is_left_alone_if_it_has_the_labs_settings():
 def test_containerd_gets_no_plugin_name_of_version_1():
     drop_ins, _ = runtime("[plugins.cri]\nmax_concurrent_downloads = 7\n")
     assert not any("cri" in drop_in["plugins"] for drop_in in drop_ins)
+
+
+def test_etcd_is_not_restarted_for_the_order_of_its_initial_members():
+    original, path = recorded(), "/etc/kubernetes/manifests/etcd.yaml"
+    flag, other = "--initial-cluster=", "other=https://192.0.2.9:2380"
+    pair = pair_of(original)
+    own = manifest_flags(pair.original.files[path])["initial-cluster"]
+    pair.built.files[path] = pair.translate(
+        pair.original.files[path].replace(f"{flag}{own}", f"{flag}{own},{other}")
+    )
+    pair.original.files[path] = pair.original.files[path].replace(flag, f"{flag}{other},")
+    changes = Changes()
+    static_pods.add(pair, changes, KEY)
+    assert "etcd" not in changes.static_pods
