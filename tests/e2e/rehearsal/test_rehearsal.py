@@ -139,6 +139,7 @@ def copy(labs, terminal):
 
 def settled_state(lab):
     """Wait until the controllers have reacted to the restart of the control plane."""
+    lab.script("m1", "kubectl -n kube-system wait --for=condition=Ready pods --all --timeout=100s")
     before = None
     while before != (before := state(lab)):
         time.sleep(20)
