@@ -81,13 +81,11 @@ solutions:
         do: |
           cd "/srv/$NS"
           mv $PKI/apiserver.{crt,key} /etc/kubernetes/admin.conf .
-          for phase in 'certs apiserver' 'kubeconfig admin'; do
-            kubeadm init phase $phase --config /root/kubeadm-config.yaml
-          done
+          kubeadm init phase certs apiserver --config /root/kubeadm-config.yaml
+          kubeadm init phase kubeconfig admin --config /root/kubeadm-config.yaml
           soon 60 kubectl --kubeconfig=/etc/kubernetes/admin.conf get nodes
-          for phase in 'upload-config kubeadm' 'addon kube-proxy'; do
-            kubeadm init phase $phase --config /root/kubeadm-config.yaml
-          done
+          kubeadm init phase upload-config kubeadm --config /root/kubeadm-config.yaml
+          kubeadm init phase addon kube-proxy --config /root/kubeadm-config.yaml
           kc -n kube-public get configmap cluster-info -o yaml | sed "s|server: .*|server: https://$API_ENDPOINT|" |
             kc replace -f -
           kc -n kube-system rollout restart daemonset kube-proxy
@@ -118,7 +116,9 @@ mistakes:
 explanation:
   en: >
     kubeadm copies the endpoint into the certificate, the kubeconfigs, cluster-info and kube-proxy, and never updates
-    them. Workers need their kubelet.conf changed too. For your own cluster, `labtool plan set-endpoint` prints these steps.
+    them. Workers need their kubelet.conf changed too.
+    For your own cluster, `labtool plan set-endpoint` prints these steps.
   ru: >
-    kubeadm копирует общий адрес в сертификат, kubeconfig, cluster-info и kube-proxy и больше их не обновляет. На рабочих
-    узлах нужно изменить и kubelet.conf. Для вашего кластера эти шаги печатает `labtool plan set-endpoint`.
+    kubeadm копирует общий адрес в сертификат, kubeconfig, cluster-info и kube-proxy и больше их не обновляет.
+    На рабочих узлах нужно изменить и kubelet.conf.
+    Для вашего кластера эти шаги печатает `labtool plan set-endpoint`.
