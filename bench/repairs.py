@@ -29,7 +29,7 @@ from labtool.model.plan.topology import Topology
 from labtool.wait import poll
 from tests.helpers.e2e.accidents import Operator, apply, printed_scripts
 from tests.helpers.e2e.additions import apply_additions, live_additions, surviving
-from tests.helpers.e2e.harness import CommandLine, CommandResult, Lab, Labs, until
+from tests.helpers.e2e.harness import CommandLine, CommandResult, Lab, Labs
 from tests.helpers.recordings import SUFFIX
 
 SAVE = "before-accident"
@@ -121,7 +121,7 @@ def main() -> None:
                 lab.run("load", SAVE, "--quick", "--yes", timeout=900)
                 if errors := apply_additions(topology, names, seed):
                     raise SystemExit("\n".join(errors))
-                until(lambda: not operator.run("status").code, 120, "the cluster is healthy")
+                operator.wait_until_healthy(120)
                 operator.run("status", f"--save={healthy}")
                 lab.run("save", save, "--replace")
         for accident in yaml.safe_load(options.file.read_bytes()):

@@ -46,18 +46,8 @@ from labtool.model.spec.quorum import quorum_size
 
 # Lowest layer first. If two parts are broken, the lower one is analysed first.
 LAYERS = (
-    *(
-        NODE,
-        CERTIFICATES,
-        KERNEL,
-        *runtimes.UNITS,
-        KUBELET,
-        ETCD,
-        API,
-        BALANCER,
-        KUBE_VIP,
-        ENDPOINT,
-    ),
+    *(NODE, CERTIFICATES, KERNEL, *runtimes.UNITS, KUBELET, ETCD, API),
+    *(BALANCER, KUBE_VIP, ENDPOINT),
     *PROXY_PODS.values(),
     # the CNI plugins
     *(network.component for network in NETWORKS.values()),

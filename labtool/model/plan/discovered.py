@@ -39,7 +39,6 @@ class DiscoveredTopology(Topology):
     # labtool cannot read the statistics of a load balancer that it did not configure.
     api_proxies = ()
     node_proxy = False
-    has_kube_vip = False
 
     @cached_property
     def etcd_members(self) -> tuple[Node, ...]:

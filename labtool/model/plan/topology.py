@@ -21,7 +21,7 @@ from labtool.model.plan.node import (
     Node,
     initial_cluster,
 )
-from labtool.model.spec import networks, node_names
+from labtool.model.spec import addon_names, networks, node_names
 from labtool.model.spec.stored_spec import StoredSpec
 from labtool.model.spec.versions import Versions
 lazy from labtool.model.plan.addons import ADD_ONS, AddOn
@@ -290,7 +290,7 @@ class Topology:
     @property
     def has_kube_vip(self) -> bool:
         """Whether labtool runs kube-vip, so that the control-plane nodes share the virtual IP."""
-        return bool(self.virtual_address) and not self.balancers
+        return addon_names.KUBE_VIP in self.spec.addons
 
     @property
     def api_proxies(self) -> tuple[Node, ...]:

@@ -78,12 +78,8 @@ def lab(labs):
 @pytest.fixture(scope="module")
 def operator(lab, tmp_path_factory):
     operator = Operator(lab, tmp_path_factory.mktemp("operator"), over_ssh=True)
-    wait_until_healthy(operator)
+    operator.wait_until_healthy(240)
     return operator
-
-
-def wait_until_healthy(operator):
-    until(lambda: not operator.run("status").code, 240, "the cluster is healthy")
 
 
 def select(lab, nodes):
@@ -108,7 +104,7 @@ def test_status_names_a_fault(lab, operator, name):
     finally:
         for node in selected:
             lab.script(node, undo)
-        wait_until_healthy(operator)
+        operator.wait_until_healthy(240)
     assert len(causes) == 1
 
 
@@ -116,7 +112,7 @@ def test_planned_renewal_restarts_kube_vip(lab, operator):
     before = {node: lab.script(node, "pidof kube-vip") for node in MASTERS}
     for stage in operator.run("plan renew-certs", "--json").data["stages"]:
         operator.paste(stage["script"])
-    wait_until_healthy(operator)
+    operator.wait_until_healthy(240)
     assert all(lab.script(node, "pidof kube-vip") != before[node] for node in MASTERS)
 
 

@@ -89,12 +89,8 @@ def lab(labs):
 @pytest.fixture(scope="module")
 def operator(lab, tmp_path_factory):
     operator = Operator(lab, tmp_path_factory.mktemp("operator"), over_ssh=True)
-    wait_until_healthy(operator)
+    operator.wait_until_healthy(120, "--strict")
     return operator
-
-
-def wait_until_healthy(operator):
-    until(lambda: not operator.run("status", "--strict").code, 120, "the cluster is healthy")
 
 
 def test_healthy_cluster_with_kubesprays_layout_has_no_findings(operator):
@@ -140,7 +136,7 @@ def test_cause_and_repair_use_kubesprays_files_and_keep_the_local_proxy(
     else:
         restart = RESTART_PROXY if PROXY_CONFIG in fault.script else RESTART_KUBELET
         lab.script(fault.node, f"tar -C / -xf /root/before.tar; {restart}")
-    wait_until_healthy(operator)
+    operator.wait_until_healthy(120, "--strict")
 
     overwritten = re.findall(r"Kubespray's next run .* overwrites (\S+)\.", str(repair["notes"]))
     assert "".join(overwritten) == fault.overwritten

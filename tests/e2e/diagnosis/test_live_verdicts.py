@@ -45,7 +45,7 @@ def stock(labs, tmp_path_factory):
 
 
 def wait_until_healthy(operator):
-    until(lambda: not operator.run("status").code, 180, "the cluster is healthy")
+    operator.wait_until_healthy(180)
 
 
 def audit(operator, *options):

@@ -77,7 +77,7 @@ def test_pasted_commands_repair_an_accident_and_keep_the_data(accident, clean_la
     command = accident.get("repair", "status")
     scripts = until(lambda: printed_scripts(operator.run(command)), 90, "a repair is printed")
     output = "".join(operator.paste(script).err for script in scripts)
-    until(lambda: not operator.run("status", "--strict").code, 360, "the cluster is healthy")
+    operator.wait_until_healthy(360, "--strict")
     # After an outage of the API, a client can take a minute to watch it again.
     remaining = accident.get("still_fails", [])
     assert any(failed_checks(lab) == remaining for _ in range(2)), lab.run("verify", code=None)

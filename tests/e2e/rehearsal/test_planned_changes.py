@@ -73,7 +73,7 @@ class Site:
         self.wait_until_healthy()
 
     def wait_until_healthy(self):
-        until(lambda: not self.operator.run("status").code, 420, "the cluster is healthy")
+        self.operator.wait_until_healthy(420)
 
     def wait_until_nodes_can_join(self):
         """`status` reports the blank hosts of an inventory as faults."""

@@ -125,7 +125,7 @@ def original(labs):
 def terminal(original, tmp_path_factory):
     directory = tmp_path_factory.mktemp("operator")
     operator = Operator(original, directory, over_ssh=True)
-    until(lambda: not operator.run("status").code, 180, "the cluster is healthy")
+    operator.wait_until_healthy(180)
     return operator, directory
 
 

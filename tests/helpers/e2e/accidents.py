@@ -14,7 +14,7 @@ from labtool.provision.providers.docker import DockerProvider
 from labtool.training.scenarios import fault_library
 from labtool.training.scenarios.script_runner import ScriptRunner
 from labtool.wait import poll
-from tests.helpers.e2e.harness import CommandResult, Lab, execute
+from tests.helpers.e2e.harness import CommandResult, Lab, execute, until
 from tests.helpers.e2e.inventories import write_inventory
 
 CONFIRM_SECONDS = 150
@@ -91,6 +91,10 @@ class Operator:
         return self._lab.cli.run(
             *arguments, code=None, env=self._env, cwd=self._directory, **limits
         )
+
+    def wait_until_healthy(self, seconds: int, *options: str) -> None:
+        """Wait until `status` with these options succeeds."""
+        until(lambda: not self.run("status", *options).code, seconds, "the cluster is healthy")
 
     def paste(self, script: str, code: int | None = 0, timeout: float = 900) -> CommandResult:
         """Type a script into a shell."""

@@ -58,7 +58,7 @@ class Site:
         return self.operator.paste(script, code=code)
 
     def wait_until_healthy(self):
-        until(lambda: not self.operator.run("status").code, 420, "the cluster is healthy")
+        self.operator.wait_until_healthy(420)
 
     def back_up(self, path, *options, code=0):
         result = self.operator.run("etcd backup", path, "--json", *options, timeout=900)
