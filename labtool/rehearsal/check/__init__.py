@@ -1,6 +1,7 @@
 """Predicts what `kubeadm upgrade` will do to a cluster, without changing or copying it.
 
 path.py, result.py   the steps of an upgrade; the findings, whose IDs are in catalog.tsv
+kubespray.py         adapts the findings to a cluster that Kubespray upgrades
 
 These rules only read the observation:
 
@@ -37,6 +38,7 @@ from labtool.rehearsal.check import (
     forecast,
     health_job,
     hosts,
+    kubespray,
     patches,
     recorded,
 )
@@ -62,7 +64,8 @@ def run(original: Original, target: Versions, console: Console) -> Result:
     current = current_version(original)
     path = (*intermediate(current, target, console), target)
     outcomes = [*observed(original, path), *_asked(original, current, path, console)]
-    return Result.of(current, (step.kubernetes for step in path), outcomes)
+    versions = (step.kubernetes for step in path)
+    return Result.of(current, versions, kubespray.adapted(original, outcomes))
 
 
 def observed(original: Original, path: Sequence[Versions]) -> Outcomes:

@@ -19,7 +19,7 @@ from labtool.rehearsal.check.result import Finding, Outcomes, Severity
 from labtool.rehearsal.check.step import Source, Step
 from labtool.rehearsal.check.trial import Start
 
-_PROXY_CONFIG = "configmap/kube-system/kube-proxy"
+PROXY_CONFIG = "configmap/kube-system/kube-proxy"
 # The section of the ClusterConfiguration, and the target of the patches.
 _NAMES = {"coredns": ("dns", "corednsdeployment"), "kube-proxy": ("proxy", "kubeproxydaemonset")}
 # From this minor version, kubeadm can patch kube-proxy.
@@ -50,7 +50,7 @@ def _outcomes(step: Step, name: str, configuration: str) -> Outcomes:
         after = step.release.kubeadm.add_on(inputs, name)
         before = step.current.add_on(inputs, name) if step.current else []
     except KubeadmError as error:
-        yield step.failure(error, node, object=_PROXY_CONFIG if configuration else "")
+        yield step.failure(error, node, object=PROXY_CONFIG if configuration else "")
         return
     by_kind = {obj["kind"]: obj for obj in after}
     if name == "kube-proxy":
@@ -68,7 +68,7 @@ def _rejected(step: Step, objects: dict[str, Json], stored: str) -> Outcomes:
     file = {"kind": "configuration", "text": objects["ConfigMap"]["data"]["config.conf"]}
     start = Start("kube-proxy", flags, {dict(flags).get("config", ""): file})
     for rejection in step.release.rejections(start):
-        sources = [Source(stored, object=_PROXY_CONFIG)]
+        sources = [Source(stored, object=PROXY_CONFIG)]
         yield step.rejected("kube-proxy", replace(rejection, file=""), "", sources)
 
 
@@ -98,7 +98,9 @@ def _skipping(name: str) -> tuple[str, Json]:
 
 
 def _absent(place: Place, name: str) -> Iterator[Finding]:
-    return place.discarded([Difference((name,), None, {})], *_skipping(name))
+    for finding in place.discarded([Difference((name,), None, {})], *_skipping(name)):
+        what = f"kubeadm upgrade will install {name}, which the cluster does not have"
+        yield replace(finding, what=what)
 
 
 def _service(place: Place, actual: Json, after: Json) -> Iterator[Finding]:
@@ -123,13 +125,16 @@ def _service(place: Place, actual: Json, after: Json) -> Iterator[Finding]:
     yield from place.discarded(lost, *_skipping("coredns"))
 
 
-def _proxy_server(place: Place, actual: Json, after: Json) -> Iterator[Finding]:
-    def server(obj: Json) -> object:
-        clusters = mapping(obj["data"].get("kubeconfig.conf", "")).get("clusters") or [{}]
-        return value_at(clusters[0], ("cluster", "server"))
+def proxy_server(config_map: Json) -> object:
+    """Return the API server in the kubeconfig of kube-proxy's ConfigMap, or None."""
+    clusters = mapping(config_map["data"].get("kubeconfig.conf", "")).get("clusters") or [{}]
+    return value_at(clusters[0], ("cluster", "server"))
 
-    if server(actual) and server(actual) != server(after):
-        lost = [Difference(("server",), server(actual), server(after))]
+
+def _proxy_server(place: Place, actual: Json, after: Json) -> Iterator[Finding]:
+    own, new = proxy_server(actual), proxy_server(after)
+    if own and own != new:
+        lost = [Difference(("server",), own, new)]
         advice = f"set controlPlaneEndpoint in {STORED}, or edit kubeconfig.conf again afterwards"
         text = actual["data"]["kubeconfig.conf"]
         yield from replace(place, text=text).discarded(lost, advice, None)

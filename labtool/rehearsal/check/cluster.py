@@ -16,6 +16,7 @@ from labtool.diagnosis.workloads.names import name_of
 from labtool.model.plan import skew
 from labtool.model.spec import known_names
 from labtool.model.spec.versions import Versions, minor, version_tuple
+from labtool.rehearsal.check.add_ons import is_managed
 from labtool.rehearsal.check.edits import DEFAULT_REPOSITORY, KUBEADM_CONFIG, STORED, value_at
 from labtool.rehearsal.check.kubeadm import CONTROL_PLANE
 from labtool.rehearsal.check.kubelet import KUBELET_CONFIG
@@ -114,8 +115,12 @@ def stored_objects(setup: Setup) -> Iterator[Finding]:
 def images(setup: Setup, target: Versions) -> Iterator[Finding]:
     """Yield the settings that change where the new images come from, or hold one back."""
     cluster = setup.cluster_configuration
-    paths = (("imageRepository",), ("etcd", "local", "imageRepository"), ("dns", "imageRepository"))
-    for name in sorted({str(value_at(cluster, path) or DEFAULT_REPOSITORY) for path in paths}):
+    dns = (cluster.get("dns") or {}) if is_managed(cluster, "coredns") else {}
+    etcd = value_at(cluster, ("etcd", "local")) or {}
+    repositories = [section.get("imageRepository") for section in (cluster, etcd)]
+    if dns.get("imageRepository") != f"{DEFAULT_REPOSITORY}/coredns":
+        repositories.append(dns.get("imageRepository"))
+    for name in sorted({str(repository) for repository in repositories if repository}):
         if name != DEFAULT_REPOSITORY:
             yield Finding(
                 "upgrade-image-repository",
@@ -125,7 +130,7 @@ def images(setup: Setup, target: Versions) -> Iterator[Finding]:
                 object=KUBEADM_CONFIG,
                 field=name,
             )
-    tag = value_at(cluster, ("dns", "imageTag"))
+    tag = dns.get("imageTag")
     if tag and tag != target.coredns:
         what = f"CoreDNS is pinned to {tag}, so the upgrade will not install {target.coredns}"
         advice = f"remove dns.imageTag from {STORED}, unless you need that version"
