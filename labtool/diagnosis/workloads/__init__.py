@@ -11,6 +11,7 @@ pods.py         a pod, with scheduling.py, host_ports.py, quantities.py, referen
                 and containers.py
 services.py     a Service, with target_ports.py, node_ports.py and client_pods.py
 network.py      real requests between pods; policies.py evaluates NetworkPolicies for them
+resolvers.py    the name servers that a pod uses
 ingresses.py    an Ingress
 claims.py       a PersistentVolumeClaim
 rbac.py         roles and bindings; access.py evaluates them for a ServiceAccount

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import NamedTuple
 
-from labtool.diagnosis.workloads import network, policies
+from labtool.diagnosis.workloads import network, policies, resolvers
 from labtool.diagnosis.workloads.facts import Listing, ObjectFacts
 from labtool.diagnosis.workloads.labels import labels_of
 from labtool.diagnosis.workloads.link import is_true
@@ -123,10 +123,10 @@ class ClientSearch:
 
     def _drawbacks(self, pod: Json) -> _Drawbacks:
         flows = [replace(flow, client=pod) for flow in self._flows]
-        _, blocking_dns = network.dns_denial(self._facts, pod)
+        _, blocking_dns = network.dns_denial(self._facts, pod, resolvers.usual_server(self._facts))
         return _Drawbacks(
             denied_flows=sum(policies.is_denied(self._facts, flow) for flow in flows),
             is_elsewhere=namespace_of(pod) != self._namespace,
-            lacks_dns=bool(blocking_dns),
+            lacks_dns=bool(blocking_dns) or not resolvers.is_cluster_first(pod),
             is_unready=not is_true(pod, "Ready"),
         )

@@ -12,7 +12,7 @@ import re
 from collections.abc import Iterator
 from dataclasses import replace
 
-from labtool.diagnosis.workloads import access, network, pods, services
+from labtool.diagnosis.workloads import access, network, pods, resolvers, services
 from labtool.diagnosis.workloads.facts import Listing, ObjectFacts
 from labtool.diagnosis.workloads.fixes import pod_specs
 from labtool.diagnosis.workloads.fixes.fix import Fix, decision
@@ -135,18 +135,37 @@ def _dependency(facts: ObjectFacts, pod: Json, host: str, port: int) -> Links:
 
 def _dns_policy(facts: ObjectFacts, pod: Json, host: str, service: Json) -> Links:
     spec = pod["spec"]
-    nameservers = spec.get("dnsConfig", {}).get("nameservers", ())
-    if network.uses_cluster_dns(pod) or facts.lab["dns_address"] in nameservers:
+    problem = (
+        "" if resolvers.is_cluster_first(pod) else _resolver_problem(facts, pod, host, service)
+    )
+    if not problem:
         return
     setting = spec["dnsPolicy"]
     if spec.get("hostNetwork"):
         setting += " with hostNetwork"
-    summary = f"it uses {host}, but dnsPolicy {setting} bypasses cluster DNS"
+    summary = f"it uses {host}, but dnsPolicy {setting} {problem}"
     right = "ClusterFirstWithHostNet" if spec.get("hostNetwork") else "ClusterFirst"
     fix: Fix | None = decision(f"set dnsPolicy to {right} if {host} means a Service")
     if service and spec["dnsPolicy"] != "None":
         fix = pod_specs.change(facts, pod, [Edit(("dnsPolicy",), right)])
     yield LinkBuilder("dependency", pod).broken(summary, fix=fix)
+
+
+def _resolver_problem(facts: ObjectFacts, pod: Json, host: str, service: Json) -> str:
+    """Explain why a pod without the kubelet's clusterDNS cannot resolve a Service, or return ""."""
+    resolver = resolvers.configuration(facts, pod)
+    if not resolver and resolvers.cache_addresses(facts):
+        return ""  # the node may use its cache
+    added = pod["spec"].get("dnsConfig", {}).get("nameservers", ())
+    servers = resolver.get("nameservers", added)
+    if not any(resolvers.serves_cluster(facts, pod, server) for server in servers):
+        return "bypasses cluster DNS"
+    if not (resolver and service):
+        return ""
+    name = f"{name_of(service)}.{namespace_of(service)}.svc.{facts.lab['domain']}"
+    if resolvers.completes(host, resolver["searches"], name):
+        return ""
+    return f"has no search domain that expands it to {name}"
 
 
 def _service(facts: ObjectFacts, pod: Json, host: str) -> Json:

@@ -169,9 +169,20 @@ class ObjectFacts:
         """Send a GET request. The result has `status` and `body`, or `error`, or is empty."""
         return dict(self._query("http", *_inside(client), url, host) or {})
 
-    def resolve(self, client: Json, name: str) -> Json:
-        """Query the cluster's DNS. The result has `addresses` and `code`, `error`, or is empty."""
-        return dict(self._query("resolve", *_inside(client), name) or {})
+    def resolv_conf(self, pod: Json) -> Json:
+        """Return the `nameservers` and `searches` of a pod's sandbox, or an empty mapping."""
+        node = pod["spec"].get("nodeName")
+        return dict(self._query("resolv_conf", node, runtime_uid(pod)) or {}) if node else {}
+
+    def cluster_dns(self, pod: Json) -> list[str]:
+        """Return the clusterDNS of a pod's kubelet, which is empty if it is unknown."""
+        node = pod["spec"].get("nodeName")
+        return list(self._query("cluster_dns", node) or ()) if node else []
+
+    def resolve(self, client: Json, name: str, server: str) -> Json:
+        """Query a name server. The result has `addresses` and `code`, `error`, or is empty."""
+        other = () if server == self.lab["dns_address"] else (server,)
+        return dict(self._query("resolve", *_inside(client), name, *other) or {})
 
     def inactive(self, component: str) -> str:
         """Explain why an elected component is not working, if its Lease shows the reason."""

@@ -56,6 +56,19 @@ def denying(facts: ObjectFacts, flow: Flow) -> tuple[str, list[Json]]:
     return "", []
 
 
+def denying_address(
+    facts: ObjectFacts, client: Json, address: str, port: int, protocol: str
+) -> list[Json]:
+    """Return the policies that keep a pod from an address that no pod has, such as a node's."""
+    server = {"spec": {"containers": []}, "status": {"podIP": address}}
+    policies = isolating(facts, client, "Egress")
+    for rule in rules(policies, "Egress", Flow(client, server, port, protocol)):
+        blocks = (peer for peer in rule.get("to") or () if "ipBlock" in peer)
+        if not rule.get("to") or any(matches(facts, peer, "", server) for peer in blocks):
+            return []
+    return policies
+
+
 def _admits(facts: ObjectFacts, peers: list[Json] | None, namespace: str, pod: Json) -> bool:
     if not peers:  # such a rule admits everything
         return True

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import ipaddress
 import json
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
 from email.utils import parsedate_to_datetime
 from typing import Any
 
@@ -38,6 +40,13 @@ _ENTER = """
 sandbox=$(crictl pods -q --latest --state ready --label "io.kubernetes.pod.uid=$1"); shift
 pid=$(crictl inspectp -o go-template --template '{{.info.pid}}' "${sandbox:?}")
 exec nsenter --net="/proc/$pid/ns/net" "$@"
+"""
+# Prints the resolv.conf that the runtime wrote for the pod whose UID is the first argument.
+_RESOLV_CONF = """
+sandbox=$(crictl pods -q --latest --label "io.kubernetes.pod.uid=$1")
+file=$(crictl inspectp -o go-template --template '{{range .info.runtimeSpec.mounts -}}
+{{if eq .destination "/etc/resolv.conf"}}{{.source}}{{end}}{{end}}' "${sandbox:?}")
+exec grep -E '^(nameserver|search)[[:space:]]' "${file:?}"
 """
 
 
@@ -168,8 +177,25 @@ class LabReader:
         result = self._probe(node, uid, kind="web", url=url, name=host, headers=headers, limit=200)
         return {key: result[key] for key in ("status", "body", "error") if key in result}
 
-    def resolve(self, node: str, uid: str, name: str) -> Json:
-        server = self._topology.dns_address
+    def resolv_conf(self, node: str, uid: str) -> Json:
+        argv = ["sh", "-euc", _RESOLV_CONF, "labtool-explain", uid]
+        result = self._probe(node, "", kind="run", argv=argv)
+        if result.get("code") != 0:
+            return {}
+        return {
+            "nameservers": _addresses(re.findall(r"(?m)^nameserver\s+(\S+)", result["out"])),
+            "searches": " ".join(re.findall(r"(?m)^search\s(.*)", result["out"])).split(),
+        }
+
+    def cluster_dns(self, node: str) -> list[str]:
+        try:
+            content = self._api.get(f"{resource_path('v1', 'nodes', '', node)}/proxy/configz")
+        except LabtoolError:  # the kubelet may be unreachable
+            return []
+        return _addresses(content.get("kubeletconfig", {}).get("clusterDNS") or ())
+
+    def resolve(self, node: str, uid: str, name: str, server: str = "") -> Json:
+        server = server or self._topology.dns_address
         return self._probe(node, uid, kind="resolve", server=server, name=name, seconds=2)
 
     def _probe(self, hostname: str, uid: str, **job: Any) -> Json:
@@ -186,6 +212,15 @@ class LabReader:
         except ProviderError, ValueError:
             return {}
         return {} if "failed" in result else result
+
+
+def _addresses(values: Iterable[str]) -> list[str]:
+    """Return the values that are IP addresses. The kubelet and resolvers ignore the others."""
+    addresses = []
+    for value in values:
+        with suppress(ValueError):
+            addresses.append(str(ipaddress.ip_address(value)))
+    return addresses
 
 
 def _api_version(resource: Json) -> str:

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+import ipaddress
 from collections.abc import Iterator, Sequence
 
-from labtool.diagnosis.workloads import policies
+from labtool.diagnosis.workloads import policies, resolvers
 from labtool.diagnosis.workloads.facts import Listing, ObjectFacts
 from labtool.diagnosis.workloads.fixes import patches, spelling
 from labtool.diagnosis.workloads.fixes.fix import Fix, decision
@@ -15,30 +16,28 @@ from labtool.diagnosis.workloads.policies import Flow
 from labtool.model import Json
 
 _NAME_LABEL = "kubernetes.io/metadata.name"
-_DNS_RULE = {
-    "to": [
-        {
-            "namespaceSelector": {"matchLabels": {_NAME_LABEL: "kube-system"}},
-            "podSelector": {"matchLabels": {"k8s-app": "kube-dns"}},
-        }
-    ],
-    "ports": [{"port": 53, "protocol": "UDP"}, {"port": 53, "protocol": "TCP"}],
+_DNS_PODS = {
+    "namespaceSelector": {"matchLabels": {_NAME_LABEL: "kube-system"}},
+    "podSelector": {"matchLabels": {"k8s-app": "kube-dns"}},
 }
+_DNS_PORTS = [{"port": 53, "protocol": "UDP"}, {"port": 53, "protocol": "TCP"}]
 
 
-def dns(facts: ObjectFacts, policy: Json, direction: str) -> Fix | None:
-    """Allow the pods of an egress policy to query the cluster's DNS."""
-    advice = "allow port 53, UDP and TCP, to the pods with k8s-app=kube-dns in kube-system"
-    if direction != "Egress":
-        return decision(advice)
-    address = facts.lab["dns_address"]
+def dns(facts: ObjectFacts, policy: Json, direction: str, server: str) -> Fix | None:
+    """Allow the pods of an egress policy to query their name server."""
     services = facts.items("services", "kube-system")
-    if not any(service["spec"].get("clusterIP") == address for service in services):
-        return decision(f"allow port 53, UDP and TCP, to {address}")  # such as a node-local cache
+    is_service = any(service["spec"].get("clusterIP") == server for service in services)
+    peer: Json = {"ipBlock": {"cidr": str(ipaddress.ip_network(server))}}
+    advice = f"allow port 53, UDP and TCP, to {server}"
+    if is_service or direction != "Egress":
+        peer = _DNS_PODS
+        advice = "allow port 53, UDP and TCP, to the pods with k8s-app=kube-dns in kube-system"
+    if direction != "Egress" or not (is_service or resolvers.is_cache(facts, server)):
+        return decision(advice)
     rules = policy["spec"].get("egress", ())
     if not any(map(_may_use_names, rules)):
         return decision(advice)  # such as a quarantine, out of which DNS queries could carry data
-    edit = Edit(("spec", "egress", len(rules)), _DNS_RULE)
+    edit = Edit(("spec", "egress", len(rules)), {"to": [peer], "ports": _DNS_PORTS})
     aftermath = patches.Aftermath("All pods that it selects can then query DNS")
     return patches.patch(facts, policy, [edit], aftermath)
 
