@@ -40,7 +40,9 @@ _NATIVE_WITH = {
     **dict.fromkeys(("status", "diagram", "upgrade-check"), "--from"),
 }
 # With --inventory, these start here, where the user's SSH keys are.
-_READ_OVER_SSH = ("clone", "diagram", "etcd", "explain", "rehearse", "status", "upgrade-check")
+_READ_OVER_SSH = (
+    "clone", "diagram", "etcd", "explain", "plan", "rehearse", "status", "upgrade-check",
+)  # fmt: skip
 # The etcd commands that read ETCDCTL_ENDPOINTS, and the options that make them prefer it to a lab.
 _ETCD_CLIENTS = frozenset({"alarm", "check", "defrag", "snapshot", "status"})
 _ETCD_CONNECTION = frozenset({"--cacert", "--cert", "--key", "--user", "--metrics-urls"})

@@ -289,7 +289,7 @@ def _conntrack() -> dict[str, int] | None:
 
 def _pod_connection(connections: list[dict[str, Any]], timeout: float) -> str:
     """Return why a pod of CoreDNS cannot reach the kubernetes Service, if its node can."""
-    services = [t for t in connections if t["component"] == "kube-proxy" and not t["error"]]
+    services = [t for t in connections if t.get("is_service") and not t["error"]]
     pids = [process[0] for process in find_processes({"coredns"})] if services else []
     for pid in pids:
         if str(pod_of(pid)).startswith("kube-system/coredns-"):
@@ -343,10 +343,8 @@ def send_requests(request: dict[str, Any]) -> dict[str, Any]:
     """Test the node's connections to other nodes, through the tunnel, and to the DNS Service."""
     timeout, tunnel = request["timeout"], request.get("tunnel") or {"devices": ()}
     routes = [route for family in request["families"] for route in _ip(family, "route") or ()]
-    if not tunnel["devices"]:
-        routes = without_plugin_routes(routes)
     tunneled = (route for route in routes if route.get("dev") in tunnel["devices"])
-    gateways = [route["gateway"] for route in tunneled if "gateway" in route][:_MAX_TUNNELS]
+    gateways = [*dict.fromkeys(r["gateway"] for r in tunneled if "gateway" in r)][:_MAX_TUNNELS]
     tests = [
         *(
             partial(_request if _is_proxy(t) else _connect, t["host"], t["port"], timeout)
@@ -357,7 +355,7 @@ def send_requests(request: dict[str, Any]) -> dict[str, Any]:
     ]
     errors = iter(concurrently(tests))  # consumed below in the order of `tests`
     return {
-        "routes": compact_routes(routes, tunnel["devices"]),
+        "routes": compact_routes(without_plugin_routes(routes), tunnel["devices"]),
         "conntrack": _conntrack(),
         "connections": [{**target, "error": next(errors)} for target in request["connect"]],
         "queries": [{**query, "error": next(errors)} for query in request["resolve"]],

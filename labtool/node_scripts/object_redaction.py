@@ -20,7 +20,7 @@ _DATA_PATH = re.compile(r"/api/v1/(namespaces/[^/]+/)?(?P<plural>secrets|configm
 _LIST_RULES = {"env": redact_variable, "httpHeaders": redact_header}
 # A diagnosis reads the values of only these ConfigMaps.
 COMPONENT_CONFIG = re.compile(
-    r"kube-system/(kubeadm-config|kubelet-config|kube-proxy|coredns)"
+    r"kube-system/(kubeadm-config|kubelet-config|kube-proxy|coredns|node-?local-?dns)"
     r"|[\w-]+/(kube-flannel-cfg|calico-config|cilium-config)"
 )
 # kubectl and other clients keep a copy of the whole object in such an annotation.

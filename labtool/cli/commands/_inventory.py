@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from contextlib import AbstractContextManager
 from pathlib import Path
 from typing import Any
 
@@ -44,19 +45,22 @@ def is_selected(name: str | None, values: dict[str, Any]) -> bool:
     return bool(values["inventory"])
 
 
-def find(
-    console: Console, name: str | None, values: dict[str, Any], *, omits_blank_hosts: bool = False
-) -> tuple[Topology, NodeAccess]:
+def find(console: Console, name: str | None, values: dict[str, Any]) -> tuple[Topology, NodeAccess]:
     """Return the selected lab or cluster. Connections stay open until the command ends."""
-    if not is_selected(name, values):
-        return _labs.find(name)
-    connection = cluster.connect(
-        values["inventory"],
-        values["groups"],
-        console.warn,
-        accept_new=values["accept_new"],
-        omits_blank_hosts=omits_blank_hosts,
-    )
+    return discover(console, name, values) if is_selected(name, values) else _labs.find(name)
+
+
+def discover(
+    console: Console, name: str | None, values: dict[str, Any]
+) -> tuple[Topology, cluster.InventoryNodes]:
+    """Like `find`, but read even a lab from its nodes, as if labtool had not created it."""
+    connection: AbstractContextManager[tuple[Topology, cluster.InventoryNodes]]
+    if is_selected(name, values):
+        connection = cluster.connect(
+            values["inventory"], values["groups"], console.warn, accept_new=values["accept_new"]
+        )
+    else:
+        connection = cluster.connect_to_lab(*_labs.find(name), console.warn)
     with console.step("Discover the cluster", summary=False):
         return click.get_current_context().with_resource(connection)
 

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import time
+from dataclasses import replace
 from typing import Any
 
 import click
 from rich.text import Text
 
 from labtool.cli.commands import _copy, _original
-from labtool.console import Console, escaped
+from labtool.console import Console, escaped, summarize
 lazy from labtool.rehearsal.copy import creation
 
 
@@ -37,6 +38,7 @@ def command(console: Console, /, source: str | None, *, as_json: bool, **options
     _copy.require_source(console, source, options)
     request = _copy.request(console, options)
     with _original.reading(console, source, options) as (original, logins):
+        request = replace(request, blank_hosts=original.topology.spec.discovered.blank_hosts)
         topology, record = _copy.call(creation.create, original, logins, request, console)
     if as_json:
         console.data({
@@ -50,6 +52,10 @@ def command(console: Console, /, source: str | None, *, as_json: bool, **options
         for difference in record.differences:
             console.show_unwrapped(Text(f"  - {escaped(difference)}"))
     console.info(f"Lab {topology.name} is ready ({time.monotonic() - started:.1f} s).")
+    if blank := [node.name for node in topology.masters if node.name not in record.originals]:
+        console.info(f"The blank hosts {summarize(blank)} have not joined, as in the original.")
+        console.info(f"next: labtool plan add-nodes {topology.name}")
+        return
     console.info(
         f"next: labtool kubectl {topology.name} -- get nodes   or   labtool verify {topology.name}"
     )

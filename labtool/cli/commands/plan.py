@@ -11,10 +11,10 @@ from typing import Any
 
 import click
 
-from labtool.cli.commands import _inventory
+from labtool.cli.commands import _inventory, _labs
 from labtool.console import Console
 from labtool.errors import UsageError
-lazy from labtool.diagnosis.discovery.cluster import InventoryNodes
+lazy from labtool.clients.kube import blank
 lazy from labtool.diagnosis.discovery.hosts import ClusterHost
 lazy from labtool.model.spec.networks import host_port
 lazy from labtool.rehearsal import original
@@ -58,20 +58,20 @@ def renew_certs(console: Console, /, lab: str | None, **options: Any) -> None:
 @click.pass_obj
 def add_name(console: Console, /, labs: tuple[str, ...], name: str, **options: Any) -> None:
     """Add a name or an address to the API servers' certificates."""
-    if labs and (labs[1:] or options["inventory"]):
-        raise UsageError("add-name takes one name", next_step="plan each name separately")
+    lab = _lab(labs, options, "name")
     host = "*." * name.startswith("*.") + _host(name.removeprefix("*."))
-    _print(console, "".join(labs), options, lambda cluster, _: certificates.new_name(cluster, host))
+    _print(console, lab, options, lambda cluster, _: certificates.new_name(cluster, host))
 
 
 @command.command(
     "set-endpoint",
     epilog="\b\nExamples:\n  labtool plan set-endpoint -i hosts.ini api.example.com:6443",
 )
+@click.argument("labs", metavar="[LAB]", nargs=-1)
 @click.argument("address", metavar="HOST:PORT")
 @_options
 @click.pass_obj
-def set_endpoint(console: Console, /, address: str, **options: Any) -> None:
+def set_endpoint(console: Console, /, labs: tuple[str, ...], address: str, **options: Any) -> None:
     """Set or change the control-plane endpoint."""
     match = re.fullmatch(r"(?a)(?:https://)?(?:\[(.+)\]|([^:]+)):(\d{1,5})/?", address)
     if not match or not 0 < int(match[3]) <= _MAX_PORT:
@@ -79,27 +79,28 @@ def set_endpoint(console: Console, /, address: str, **options: Any) -> None:
             f"{address} is not an endpoint", next_step="write HOST:PORT, as in api.example.com:6443"
         )
     new = host_port(_host(match[1] or match[2]), int(match[3]))
-    _require_inventory(options, "a lab keeps its own endpoint")
-    _print(console, None, options, lambda cluster, _: endpoint.change(cluster, new))
+    lab = _lab(labs, options, "endpoint")
+    _print(console, lab, options, lambda cluster, _: endpoint.change(cluster, new))
 
 
 @command.command("add-nodes", epilog="\b\nExamples:\n  labtool plan add-nodes -i hosts.ini")
+@click.argument("lab", metavar="[LAB]", required=False)
 @_options
 @click.pass_obj
-def add_nodes(console: Console, /, **options: Any) -> None:
+def add_nodes(console: Console, /, lab: str | None, **options: Any) -> None:
     """Join each blank host of the inventory's control-plane group."""
-    _require_inventory(options, "for a lab, run labtool node add")
-    _print(console, None, options, nodes.addition)
+    _print(console, lab, options, nodes.addition)
 
 
 @command.command("remove-node", epilog="\b\nExamples:\n  labtool plan remove-node -i hosts.ini cp2")
+@click.argument("labs", metavar="[LAB]", nargs=-1)
 @click.argument("node")
 @_options
 @click.pass_obj
-def remove_node(console: Console, /, node: str, **options: Any) -> None:
+def remove_node(console: Console, /, labs: tuple[str, ...], node: str, **options: Any) -> None:
     """Remove a dead control-plane node and its etcd member."""
-    _require_inventory(options, "for a lab, run labtool node remove")
-    _print(console, None, options, lambda cluster, _: nodes.removal(cluster, node))
+    lab = _lab(labs, options, "node")
+    _print(console, lab, options, lambda cluster, _: nodes.removal(cluster, node))
 
 
 def _host(text: str) -> str:
@@ -113,9 +114,21 @@ def _host(text: str) -> str:
     return text.lower()
 
 
-def _require_inventory(options: dict[str, Any], for_labs: str) -> None:
-    if not options["inventory"]:
-        raise UsageError("this plan needs --inventory", next_step=f"add -i hosts.ini; {for_labs}")
+def _lab(labs: Sequence[str], options: dict[str, Any], noun: str) -> str | None:
+    """Return the lab that precedes a plan's only argument, if any."""
+    if labs and (labs[1:] or options["inventory"]):
+        raise UsageError(f"this plan takes one {noun}", next_step=f"plan each {noun} separately")
+    return labs[0] if labs else None
+
+
+def _require_kubeadm(name: str | None) -> None:
+    lab, provider = _labs.find(name)
+    if not lab.by_kubeadm:
+        raise UsageError(
+            f"kubeadm does not manage lab {lab.name}",
+            next_step="use labtool certs or labtool node, or create a lab with --stock",
+        )
+    blank.require_cluster(lab, provider)
 
 
 def _print(
@@ -124,17 +137,12 @@ def _print(
     options: dict[str, Any],
     planner: Callable[[Cluster, Sequence[ClusterHost]], Change],
 ) -> None:
-    topology, access = _inventory.find(console, lab or None, options, omits_blank_hosts=True)
-    if not topology.by_kubeadm:
-        raise UsageError(
-            f"kubeadm does not manage the certificates of {topology.name}",
-            next_step=f"labtool certs renew {topology.name}, or create a lab with --stock",
-        )
+    if not _inventory.is_selected(lab, options):
+        _require_kubeadm(lab)
+    topology, access = _inventory.discover(console, lab, options)
     with console.step(f"Read {topology.name}"):
         read = original.read(topology, access)
-    own = access if isinstance(access, InventoryNodes) else None
-    logins, hosts = (own.logins, own.blank_hosts) if own else ({}, ())
-    result = runbook.write(read, logins, lambda cluster: planner(cluster, hosts))
+    result = runbook.write(read, access.logins, lambda own: planner(own, access.blank_hosts))
     if options["as_json"]:
         console.data(asdict(result))
     else:

@@ -11,8 +11,8 @@ from pathlib import Path
 from typing import Any
 
 from labtool import parallel, process
-from labtool.clients.nodes.remote_call import Python
-from labtool.errors import LabtoolError, ProviderError
+from labtool.clients.nodes.hosts import Hosts
+from labtool.errors import ProviderError
 from labtool.model.plan.components import Role
 from labtool.node_scripts.loader import PYTHON, program
 from labtool.provision.providers.remote import (
@@ -54,19 +54,21 @@ def read_hosts(
     ]
 
 
-class Connections:
+class Connections(Hosts):
     """The SSH connections to some hosts, by their names in the inventory."""
 
     def __init__(self, names: Sequence[str], config: Path, inventory: Path) -> None:
+        super().__init__(names)
         self.ssh = {name: connection.SshConnection(name, config, inventory) for name in names}
-        self.logins: dict[str, list[str]] = {}
 
-    def python(self, name: str) -> Python:
-        """Return a host's interpreter."""
-        return lambda source: self.ssh[name].run([*PYTHON, "-"], source.encode())
+    def run(self, name: str, argv: Sequence[str]) -> process.ExecResult:
+        """Run a command. A script goes through stdin, because sudo logs arguments."""
+        if tuple(argv[-4:-1]) == (*PYTHON, "-c"):
+            *python, _, script = argv
+            return self.ssh[name].run([*python, "-"], script.encode())
+        return self.ssh[name].run(argv)
 
     def argv(self, name: str, argv: Sequence[str]) -> list[str]:
-        """Return a command line that runs `argv` on a host with this process's streams."""
         return [*without_greeting.COMMAND, *self.ssh[name].command(argv)]
 
     def stream(self, name: str, function: Callable[..., None], *arguments: Any) -> Iterator[bytes]:
@@ -89,28 +91,6 @@ class Connections:
                     f"the download from {name} failed: {reason or 'the connection was lost'}",
                     next_step="run the command again",
                 )
-
-    def inspect[T](self, action: Callable[[str], T]) -> tuple[dict[str, T], dict[str, str]]:
-        """Call `action` with each host's name. Return the results, and the other hosts' errors.
-
-        Raises:
-            ProviderError: it failed on all hosts.
-        """
-        results, errors = {}, {}
-
-        def attempt(name: str) -> None:
-            try:
-                results[name] = action(name)
-            except LabtoolError as error:
-                errors[name] = error
-
-        parallel.each(attempt, self.ssh)
-        if not results:
-            raise errors[next(iter(self.ssh))]
-        return results, {
-            name: "; ".join(map(str.strip, str(error).splitlines()))
-            for name, error in errors.items()
-        }
 
 
 @contextmanager

@@ -2,13 +2,14 @@
 
 `connect` inspects every host over SSH, and starts a relay on one control-plane node, which forwards
 requests to that node's API server. It then matches the hosts with the cluster's Nodes.
+`connect_to_lab` does the same with a lab's nodes.
 """
 
 from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import ExitStack, closing, contextmanager, suppress
+from contextlib import AbstractContextManager, ExitStack, closing, contextmanager, suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 
@@ -19,6 +20,7 @@ from labtool.clients.kube import pages
 from labtool.clients.kube.relay import Relay
 from labtool.clients.nodes import inventory, services
 from labtool.clients.nodes.agent import Channel
+from labtool.clients.nodes.hosts import Hosts, LabHosts
 from labtool.clients.nodes.remote_call import call
 from labtool.diagnosis.discovery import layout
 from labtool.diagnosis.discovery.hosts import ClusterHost
@@ -28,11 +30,12 @@ from labtool.errors import ProviderError, UsageError
 from labtool.model import Json
 from labtool.model.plan.cni import NETWORKS
 from labtool.model.plan.components import CLUSTER, Role
+from labtool.model.plan.discovered import DiscoveredLab, DiscoveredTopology
 from labtool.model.plan.node import Node
 from labtool.model.plan.topology import Topology
 from labtool.node_scripts import api_relay, cluster_probe, loader
 from labtool.process import ExecResult
-from labtool.provision.providers import join_names
+from labtool.provision.providers import NodeAccess, join_names
 
 _SECONDS = 5
 _LISTS = {
@@ -44,7 +47,9 @@ _LISTS = {
 }
 _NOT_LISTED = "it is not in the inventory"
 # Any other error, such as a rejected key, shows that the host is running.
-_NO_RESPONSE = re.compile(f"timed out|No route|Network is unreachable|Host is down|{_NOT_LISTED}")
+_NO_RESPONSE = re.compile(
+    f"timed out|No route|Network is unreachable|Host is down|is not running|{_NOT_LISTED}"
+)
 
 
 @dataclass(frozen=True)
@@ -54,10 +59,10 @@ class InventoryNodes(httpx2.BaseTransport):
     Attributes:
         errors: why a host cannot run commands, by its name in the inventory.
         lost: the names of the nodes that neither labtool nor the API server can reach.
-        blank_hosts: the hosts that wait to join the control plane, if the topology omits them.
+        blank_hosts: the hosts that wait to join the control plane. The topology omits them.
     """
 
-    connections: inventory.Connections
+    connections: Hosts
     relay: Relay | None
     errors: Mapping[str, str]
     lost: frozenset[str] = frozenset()
@@ -73,13 +78,8 @@ class InventoryNodes(httpx2.BaseTransport):
         return {n.name: "unreachable" if n.name in self.lost else RUNNING for n in topology.nodes}
 
     def execute(self, _topology: Topology, node: Node, argv: Sequence[str]) -> ExecResult:
-        """Run a command as root. A script goes through stdin, because sudo logs arguments."""
-        ssh = self.connections.ssh[self._host(node)]
-        is_script = tuple(argv[-4:-1]) == (*loader.PYTHON, "-c")
-        if is_script:
-            *python, _, script = argv
-            return ssh.run([*python, "-"], script.encode())
-        return ssh.run(argv)
+        """Run a command as root."""
+        return self.connections.run(self._host(node), argv)
 
     def argv(self, _topology: Topology, node: Node, argv: Sequence[str]) -> list[str]:
         """Return a command line that runs `argv` with this process's streams."""
@@ -99,12 +99,7 @@ class InventoryNodes(httpx2.BaseTransport):
 
 @contextmanager
 def connect(
-    path: Path,
-    groups: Mapping[str, str],
-    warn: Callable[[str], None],
-    *,
-    accept_new: bool,
-    omits_blank_hosts: bool = False,
+    path: Path, groups: Mapping[str, str], warn: Callable[[str], None], *, accept_new: bool
 ) -> Iterator[tuple[Topology, InventoryNodes]]:
     """Discover the cluster, and keep its connections open for the block.
 
@@ -113,32 +108,54 @@ def connect(
         ProviderError: no host could be inspected.
     """
     listed = inventory.read_hosts(path, groups, warn, balancers=True)
+    hosts = [ClusterHost(host.name, host.destination, roles) for host, roles in listed]
+    with (
+        inventory.connect(path, [host for host, _ in listed], accept_new=accept_new) as connections,
+        _discover(DiscoveredTopology, str(path), hosts, connections, warn) as cluster,
+    ):
+        yield cluster
+
+
+def connect_to_lab(
+    lab: Topology, access: NodeAccess, warn: Callable[[str], None]
+) -> AbstractContextManager[tuple[Topology, InventoryNodes]]:
+    """Like `connect`, for the cluster that runs in a lab now, whatever its user has changed."""
+    hosts = [ClusterHost(node.name, node.address, {node.role}) for node in lab.nodes]
+    return _discover(DiscoveredLab, lab.name, hosts, LabHosts(lab, access), warn)
+
+
+@contextmanager
+def _discover(
+    kind: type[DiscoveredTopology],
+    name: str,
+    listed: Sequence[ClusterHost],
+    connections: Hosts,
+    warn: Callable[[str], None],
+) -> Iterator[tuple[Topology, InventoryNodes]]:
+    facts, errors = connections.inspect(
+        lambda host: services.read(connections.python(host), cluster_probe.describe).facts
+    )
+    for error in filter(_NO_RESPONSE.search, errors.values()):
+        warn(error)
+    hosts = [replace(host, facts=facts.get(host.name, {})) for host in listed]
+    _require_kubeadm(name, hosts)
     with ExitStack() as stack:
-        connections = stack.enter_context(
-            inventory.connect(path, [host for host, _ in listed], accept_new=accept_new)
-        )
-        facts, errors = connections.inspect(
-            lambda name: services.read(connections.python(name), cluster_probe.describe).facts
-        )
-        for error in filter(_NO_RESPONSE.search, errors.values()):
-            warn(error)
-        hosts = [ClusterHost(h.name, h.destination, r, facts.get(h.name, {})) for h, r in listed]
-        _require_kubeadm(path, hosts)
         channel = _start_relay(connections, hosts)
         relay = Relay(stack.enter_context(closing(channel))) if channel else None
         access = InventoryNodes(connections, relay, errors)
         api = httpx2.Client(base_url="https://api", transport=access, timeout=2 * _SECONDS)
         objects = _objects(api, warn)
         registered = objects.get("nodes", {})
-        blank = [host for host in hosts if omits_blank_hosts and host.is_blank(registered)]
+        blank = [host for host in hosts if host.is_blank(registered)]
         nodes = _nodes([host for host in hosts if host not in blank], registered)
-        for name in sorted(errors.keys() - {node.machine for node in nodes}):
-            warn(f"cannot determine which Node {name} is: {errors[name]}")
+        for host in sorted(errors.keys() - {node.machine for node in nodes}):
+            warn(f"cannot determine which Node {host} is: {errors[host]}")
         # `access` shares this mapping, so it now refuses commands for these nodes too.
-        errors |= {n.machine: _NOT_LISTED for n in nodes if n.machine not in connections.ssh}
+        errors |= {n.machine: _NOT_LISTED for n in nodes if n.machine not in connections.names}
         silent = [node for node in nodes if _NO_RESPONSE.search(errors.get(node.machine, ""))]
         lost = _lost_nodes(api, silent, api_works=bool(objects))
-        yield layout.build(str(path), nodes, objects), replace(access, lost=lost, blank_hosts=blank)
+        topology = layout.build(name, nodes, objects, [host.name for host in blank], kind)
+        yield topology, replace(access, lost=lost, blank_hosts=blank)
 
 
 def _lost_nodes(api: httpx2.Client, silent: list[Node], *, api_works: bool) -> frozenset[str]:
@@ -147,7 +164,7 @@ def _lost_nodes(api: httpx2.Client, silent: list[Node], *, api_works: bool) -> f
     return frozenset(n.name for n, responds in zip(silent, responses, strict=True) if not responds)
 
 
-def _require_kubeadm(path: Path, hosts: list[ClusterHost]) -> None:
+def _require_kubeadm(path: str, hosts: list[ClusterHost]) -> None:
     for host in hosts:
         for name in host.facts.get("distributions", ()):
             if not host.facts["kubelet"]:
@@ -181,7 +198,7 @@ class _ApiAccess:
     works: bool
 
 
-def _start_relay(connections: inventory.Connections, hosts: list[ClusterHost]) -> Channel | None:
+def _start_relay(connections: Hosts, hosts: list[ClusterHost]) -> Channel | None:
     """Relay to the first API server that works. Unlike the endpoint, it needs no load balancer."""
     masters = [host for host in hosts if host.facts and host.node({}).role is Role.MASTER]
 

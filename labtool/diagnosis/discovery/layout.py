@@ -11,7 +11,9 @@ from typing import Any
 
 from labtool.diagnosis.discovery import node_layouts
 from labtool.diagnosis.discovery.hosts import ClusterHost, url_hosts
-from labtool.diagnosis.facts.model import API, BALANCER, DNS, ETCD, PROXY
+from labtool.diagnosis.facts import dns_cache
+from labtool.diagnosis.facts.flows import is_within
+from labtool.diagnosis.facts.model import API, BALANCER, DNS, DNS_CACHE, ETCD, PROXY
 from labtool.diagnosis.facts.parsing import mapping
 from labtool.model import Json
 from labtool.model.plan.cni import NETWORKS
@@ -28,28 +30,32 @@ Objects = Mapping[str, Mapping[str, Json]]
 _ENDPOINT = re.compile(
     r"(?P<host>[\w.-]+|\[[\da-fA-F:]+\])(?::(?P<port>[1-5]?\d{1,4}|6[0-4]\d{3}))?"
 )
-_DNS_CACHES = ("node-local-dns", "nodelocaldns")
 _DEFAULT_SERVICES = "10.96.0.0/12"
 # The positions of these Services' addresses in the Service CIDR.
 _API_OFFSET, _DNS_OFFSET = 1, 10
 
 
-def build(inventory: str, hosts: dict[Node, ClusterHost], objects: Objects) -> DiscoveredTopology:
+def build(
+    inventory: str,
+    hosts: dict[Node, ClusterHost],
+    objects: Objects,
+    blank_hosts: Iterable[str] = (),
+    kind: type[DiscoveredTopology] = DiscoveredTopology,
+) -> DiscoveredTopology:
     """Return the topology. `objects` is empty if the API does not respond."""
     masters = [host for node, host in hosts.items() if node.role is Role.MASTER]
     stored = _cluster_configuration(objects)
     networking = stored.get("networking") or {}
     services = _service_cidr(masters)
     api_address = _cluster_ip(objects, "kubernetes") or networks.host_address(services, _API_OFFSET)
-    dns_address = _cluster_ip(objects, "kube-dns", DNS)
-    if not dns_address:
-        dns_address = networks.host_address(services, _DNS_OFFSET)
+    domain = networking.get("dnsDomain") or _kubelet_domain(hosts.values())
+    dns_address = _cluster_ip(objects, "kube-dns", DNS) or _former_dns(objects, services, domain)
     endpoint = _endpoint(stored, hosts)
     proxies = node_layouts.find_proxies(hosts)
     local_apis = node_layouts.local_apis(hosts, proxies, endpoint)
     api = node_layouts.serving_api(hosts, local_apis, endpoint)
     cni = _cni(hosts.values(), objects)
-    return DiscoveredTopology(
+    return kind(
         name=inventory,
         spec=StoredSpec(
             provider="ssh",
@@ -66,7 +72,9 @@ def build(inventory: str, hosts: dict[Node, ClusterHost], objects: Objects) -> D
                 flags={node.name: host.flags for node, host in hosts.items()},
                 layouts=_layouts(hosts, local_apis),
                 local_proxies={name: asdict(proxy) for name, proxy in proxies.items()},
-                has_dns_cache=any(name in objects.get("daemonsets", ()) for name in _DNS_CACHES),
+                has_dns_cache=bool(_cache_workload(objects) or _dns_cache(objects, "daemonsets")),
+                dns_cache_addresses=_cache_addresses(objects),
+                blank_hosts=tuple(blank_hosts),
             ),
         ),
         versions=_versions(masters),
@@ -77,7 +85,7 @@ def build(inventory: str, hosts: dict[Node, ClusterHost], objects: Objects) -> D
         service_cidr=services,
         api_service_address=api_address,
         dns_address=dns_address,
-        domain=networking.get("dnsDomain") or _kubelet_domain(hosts.values()),
+        domain=domain,
         endpoint=endpoint,
         api_port=0,
         api_sans=(api_address, *url_hosts(f"https://{endpoint}")),
@@ -106,6 +114,42 @@ def _cluster_ip(objects: Objects, *names: str) -> str:
         if address := spec.get("clusterIP"):
             return str(address)
     return ""
+
+
+def _dns_cache(objects: Objects, plural: str) -> Json:
+    return next(filter(None, map(objects.get(plural, {}).get, dns_cache.NAMES)), {})
+
+
+def _cache_corefile(objects: Objects) -> str:
+    return str(_dns_cache(objects, "configmaps").get("data", {}).get("Corefile", ""))
+
+
+def _cache_addresses(objects: Objects) -> tuple[str, ...]:
+    return dns_cache.addresses(_dns_cache(objects, "daemonsets"), _cache_corefile(objects))
+
+
+def _stored_dns(objects: Objects) -> list[str]:
+    """Return the DNS servers that the kubelets' stored configuration gives to pods."""
+    stored = objects.get("configmaps", {}).get("kubelet-config", {}).get("data", {})
+    servers = mapping(stored.get("kubelet", "")).get("clusterDNS")
+    return [*map(str, servers)] if isinstance(servers, list) else []
+
+
+def _former_dns(objects: Objects, services: str, domain: str) -> str:
+    """Return the address of a missing DNS Service: that which its clients use, or kubeadm's."""
+    used = *_stored_dns(objects), *dns_cache.upstreams(_cache_corefile(objects), domain)
+    default = networks.host_address(services, _DNS_OFFSET)
+    return next((address for address in used if is_within(address, services)), default)
+
+
+def _cache_workload(objects: Objects) -> str:
+    """Locate the DNS cache, if every node should run it."""
+    if cache := _dns_cache(objects, "daemonsets"):
+        is_expected = cache["status"].get("desiredNumberScheduled") == len(objects["nodes"])
+    else:  # without a cache, only the DNS Service's own address keeps working
+        cache, services = _dns_cache(objects, "configmaps"), _cluster_ip(objects, "kube-dns", DNS)
+        is_expected = bool({*_stored_dns(objects)[:1]} & {*_cache_addresses(objects)} - {services})
+    return "{namespace}/daemonset/{name}".format_map(cache["metadata"]) if is_expected else ""
 
 
 def _versions(masters: Iterable[ClusterHost]) -> Versions:
@@ -183,6 +227,7 @@ def _workloads(cni: str, objects: Objects) -> dict[str, str]:
     if network.component:
         workloads[network.component] = _locate(network.component, objects, is_required=True)
     workloads[DNS] = _locate(DNS, objects, is_required=DNS in objects["configmaps"])
+    workloads[DNS_CACHE] = _cache_workload(objects)
     for component in network.components:
         if component.runs_as is RunsAs.DEPLOYMENT:
             workloads[component.name] = _locate(component.name, objects, is_required=False)

@@ -89,7 +89,9 @@ def collect(
         "policies": lambda: _policies(api, topology),
         "default_memory_limits": lambda: _default_memory_limits(api, topology),
         "backlog": lambda: gather("backlog", work_facts.backlog(api)),
-        "services": lambda: service_facts.collect(api),
+        "services": lambda: service_facts.collect(
+            api, has_dns_cache=topology.spec.discovered.has_dns_cache
+        ),
         "webhook_rules": lambda: work_facts.webhook_rules(api),
         "out_of_memory": lambda: work_facts.out_of_memory(api, topology.spec.limits.memory),
         "stored": lambda: kubeadm_facts.stored_configuration(api),

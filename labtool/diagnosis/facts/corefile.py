@@ -82,7 +82,7 @@ def upstreams(forward: Directive) -> list[str]:
 
 def overrides(servers: list[Directive], name: str, record_type: str) -> Iterator[Directive]:
     """Yield what may keep the kubernetes plugin from answering, in CoreDNS's order of plugins."""
-    server = _server_for(servers, name)
+    server = server_for(servers, name)
     if server is None:
         return
     yield from (rule for rule in server.named("rewrite") if _rewrites(rule, name))
@@ -110,7 +110,8 @@ def _in_zones(name: str, zones: list[str]) -> bool:
     return any(not suffix or f".{name}".endswith(f".{suffix}") for suffix in suffixes)
 
 
-def _server_for(servers: list[Directive], name: str) -> Directive | None:
+def server_for(servers: list[Directive], name: str) -> Directive | None:
+    """Return the server block that handles a name."""
     by_zone = {_normalized(zone): server for server in servers for zone in server.tokens}
     zones = [zone for zone in by_zone if _in_zones(name, [zone])]
     return by_zone[max(zones, key=len)] if zones else None

@@ -19,6 +19,7 @@ from labtool.node_scripts.network import covers
 
 INPUT, OUTPUT, FORWARD = "input", "output", "forward"
 _TIMED_OUT, _DNS_PORT = "timed out", 53
+_HOST_POLICIES = frozenset({"GlobalNetworkPolicy", "HostEndpoint"})
 PORTS = re.compile(r"(! --)?dports? (!= )?(\{[\d, -]+\}|[\d:,-]+)")
 _PROTOCOL = re.compile(r"(?<!! -p )\b(tcp|udp|icmp|icmpv6|igmp|sctp|vrrp|esp|gre)\b")
 _ADDRESS = re.compile(r"(! )?(?:-([sd])|([sd])addr) (!= )?([\da-f]*[.:][\da-f.:/]+|\{.*?\})")
@@ -70,8 +71,16 @@ def is_within(address: str, cidrs: str) -> bool:
     return False
 
 
+def is_to_service(test: Json) -> bool:
+    """Return whether a test connection goes to the kubernetes Service."""
+    return bool(test.get("is_service", test["component"] == PROXY))
+
+
 def failed_tunnels(observation: Observation, node: str) -> Iterator[tuple[str, str]]:
     """Yield the address and node of each end of the tunnel that does not respond to a node."""
+    policies = (observation.api and observation.api.plugin_objects) or ()
+    if any(obj["kind"] in _HOST_POLICIES for obj in policies):  # one may drop the test connection
+        return
     tunnels = observation.nodes[node].tunnels
     for address in (address for address, error in tunnels.items() if error == _TIMED_OUT):
         for peer, facts in observation.nodes.items():
@@ -115,7 +124,8 @@ def _of_sender(topology: Topology, observation: Observation, sender: Node) -> _P
     for _, peer in failed_tunnels(observation, sender.name):
         yield from _overlay(topology, sender, topology.node(peer), "udp", is_inferred=False)
     pods = (observation.api or ApiFacts()).pods or ()
-    for query in (q for q in facts.queries if q["error"] and not q["error"].isupper()):
+    to_service = (query for query in facts.queries if query["component"] == DNS)
+    for query in (q for q in to_service if q["error"] and not q["error"].isupper()):
         yield (
             sender.name,
             Passage(OUTPUT, "udp", _DNS_PORT, query["host"], "", "", is_inferred=True),
@@ -134,7 +144,7 @@ def _of_sender(topology: Topology, observation: Observation, sender: Node) -> _P
 
 def _receivers(topology: Topology, test: Json) -> list[tuple[Node, int]]:
     """Return the nodes and ports at which a test connection can arrive."""
-    if test["component"] == PROXY:  # the kubernetes Service
+    if is_to_service(test):
         return [(node, address_of(topology, node, API)[1]) for node in topology.masters]
     if test["component"] == ENDPOINT:
         return [(node, test["port"]) for node in topology.balancers or topology.masters]

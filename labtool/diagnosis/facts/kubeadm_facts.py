@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import functools
+import json
 import re
 from collections.abc import Iterator
 from pathlib import Path
@@ -11,6 +12,7 @@ from typing import TYPE_CHECKING, Any
 
 from labtool import parallel
 from labtool.diagnosis.facts import managed_fields, revisions
+from labtool.diagnosis.facts.model import DNS_CACHE
 from labtool.diagnosis.facts.parsing import mapping
 from labtool.diagnosis.facts.parts import namespaces
 from labtool.model import Json
@@ -31,11 +33,13 @@ _API_VERSIONS = {
     **dict.fromkeys(("daemonset", "deployment"), "apps/v1"),
     **dict.fromkeys(("clusterrole", "clusterrolebinding"), "rbac.authorization.k8s.io/v1"),
 }
-_SYSTEM_MANAGER = re.compile(r"kubeadm|kube-.*|operator|.*-controller")
+_SYSTEM_MANAGER = re.compile(r"kubeadm|kube-.*|operator|.*-(controller|autoscaler)")
+# These commands of kubectl never create an object.
+_EDITOR = re.compile(r"kubectl-(?!create|client-side-apply|expose).*")
 _IRRELEVANT_FIELD = re.compile(r"^(metadata|status)|restartedAt")
 _DEFAULT_RBAC = "kubernetes.io/bootstrapping=rbac-defaults"
 _COMPONENT_RBAC = re.compile(r"system:(kube-scheduler|kube-controller-manager|controller:[\w-]+)")
-_INIT_SECONDS = 30
+_INIT_SECONDS, _CREATION_SECONDS = 30, 3
 _PUNCTUATION = " \t{}[],"
 _KUBEADM_DNS = "service/kube-system/kube-dns"
 _KUBESPRAY_DNS = "service/kube-system/coredns"
@@ -169,7 +173,8 @@ def _named_objects(api: Api, topology: Topology, kind: str) -> Iterator[tuple[st
 def _required_objects(topology: Topology) -> list[str]:
     required = []
     for component in topology.components(topology.masters[0]):
-        if component.name == topology.pod_network and component.runs_as is RunsAs.DAEMON_SET:
+        is_daemon_set = component.runs_as is RunsAs.DAEMON_SET
+        if is_daemon_set and component.name in {topology.pod_network, DNS_CACHE}:
             namespace, kind, name = component.where.split("/")
             required.append(f"{kind}/{namespace}/{name}")
         required += defaults()["objects"].get(component.name, ())
@@ -221,7 +226,7 @@ def _user_settings(api: Api, topology: Topology, obj: Json, default_fields: str)
         spec = {
             field: value
             for field, value in obj.get("spec", {}).items()
-            if not re.fullmatch(default_fields, f"{kind}/{name}/{field}")
+            if not re.fullmatch(default_fields, f"{kind}/{name}/{field}={json.dumps(value)}")
         }
     return {"kind": kind, "name": name, "age": age, "spec": spec}
 
@@ -246,11 +251,14 @@ def _is_manual(api: Api, entry: Json, created: str) -> bool:
     manager = entry.get("manager", "")
     if entry.get("time") == created or _SYSTEM_MANAGER.fullmatch(manager):
         return False
+    if "time" not in entry:
+        return True
+    seconds_after_creation = api.age(created) - api.age(entry["time"])
     if manager == "kubectl-replace":
         # A lab's kubeadm wrapper replaces kube-proxy's ConfigMap as the last step of `init`.
-        seconds_after_creation = api.age(created) - api.age(entry["time"])
         return seconds_after_creation > _INIT_SECONDS
-    return True
+    # The API server reads its clock separately for the object and for its first entry.
+    return seconds_after_creation > _CREATION_SECONDS or bool(_EDITOR.fullmatch(manager))
 
 
 def _edited_fields(topology: Topology, obj: Json, entry: Json) -> Iterator[list[Any]]:

@@ -14,6 +14,7 @@ ADMISSION = "admission"
 KUBEADM = "kubeadm's objects"
 API, ETCD, KUBELET = "kube-apiserver", "etcd", "kubelet"
 BALANCER, KUBE_VIP, PROXY, DNS = "haproxy", "kube-vip", "kube-proxy", "coredns"
+DNS_CACHE = "node-local-dns"
 SCHEDULER, CONTROLLER_MANAGER = "kube-scheduler", "kube-controller-manager"
 # A node's connections to other nodes, and an administrator's kubeconfig on a node.
 NETWORK, KUBECTL = "network", "kubectl"

@@ -22,6 +22,7 @@ from labtool.diagnosis.facts.model import (
     CERTIFICATES,
     CONTROLLER_MANAGER,
     DNS,
+    DNS_CACHE,
     ENDPOINT,
     ETCD,
     KERNEL,
@@ -51,7 +52,7 @@ LAYERS = (
     *PROXY_PODS.values(),
     # the CNI plugins
     *(network.component for network in NETWORKS.values()),
-    *(PROXY, DNS),
+    *(PROXY, DNS, DNS_CACHE),
 )
 # If one of these is broken, no pod works on that node.
 NEEDED_BY_PODS = {NODE, *runtimes.UNITS, KUBELET}
@@ -127,12 +128,19 @@ def namespaces(topology: Topology) -> list[str]:
     return sorted({"kube-system", *(c.where.partition("/")[0] for c in workloads)})
 
 
+def service_proxy(topology: Topology, node: Node) -> str:
+    """Return the component that serves a node's own requests to Services, or "" if unknown."""
+    names = {component.name for component in topology.components(node)}
+    if PROXY in names:
+        return PROXY
+    # Cilium and Calico can replace kube-proxy.
+    return topology.pod_network if topology.pod_network in names and not topology.is_lab else ""
+
+
 def tests_dns(topology: Topology, node: Node) -> bool:
     """Return whether a node itself should be able to query the DNS Service."""
-    names = {component.name for component in topology.components(node)}
-    # If Cilium or Calico replaces kube-proxy, it also serves the node's own requests.
-    replaces_proxy = topology.pod_network in names and not topology.is_lab
-    return DNS in names and (PROXY in names or replaces_proxy)
+    has_dns = any(component.name == DNS for component in topology.components(node))
+    return has_dns and bool(service_proxy(topology, node))
 
 
 def certificates_dir(topology: Topology, node: Node) -> str:

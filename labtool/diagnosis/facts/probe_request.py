@@ -7,7 +7,16 @@ from typing import NamedTuple
 from urllib.parse import urlsplit
 
 from labtool.diagnosis.drift.reports import installed_files
-from labtool.diagnosis.facts.model import API, BALANCER, DNS, ENDPOINT, ETCD, KUBELET, PROXY
+from labtool.diagnosis.facts import dns_cache
+from labtool.diagnosis.facts.model import (
+    API,
+    BALANCER,
+    DNS,
+    DNS_CACHE,
+    ENDPOINT,
+    ETCD,
+    KUBELET,
+)
 from labtool.diagnosis.facts.parts import (
     HOME_CERTIFICATE,
     address_of,
@@ -17,6 +26,7 @@ from labtool.diagnosis.facts.parts import (
     kubeconfigs,
     pod_pattern,
     process_names,
+    service_proxy,
     tests_dns,
 )
 from labtool.model import Json
@@ -35,12 +45,16 @@ _OWN_TABLES = ("kube-", "labtool", "docker-")
 
 
 class _Connection(NamedTuple):
-    """The target of a TCP test. `node` is empty for the control-plane endpoint."""
+    """The target of a TCP test. `node` is empty for the control-plane endpoint.
+
+    With `is_service`, it is the kubernetes Service, and `component` is the node's Service proxy.
+    """
 
     component: str
     node: str
     host: str
     port: int
+    is_service: bool = False
 
 
 class _Servers(NamedTuple):
@@ -59,13 +73,15 @@ def for_node(topology: Topology, node: Node, timeout: float, peers: Container[st
     proxy = local_proxy(topology, node)
     leftovers = topology.cni.leftovers
     tunnel = None
-    if has_services and topology.cni.tunnel:
+    if has_services and topology.cni.devices:
         # A refused connection also shows that the tunnel works.
         tunnel = {"devices": [topology.cni.devices[IPV4]], "port": KUBELET_PORT}
     queries = []
     if has_services and tests_dns(topology, node):
         name = f"kubernetes.default.svc.{topology.domain}"
         queries.append({"component": DNS, "node": "", "host": topology.dns_address, "name": name})
+        if cache := dns_cache.address_on(topology, node):
+            queries.append({"component": DNS_CACHE, "node": node.name, "host": cache, "name": name})
     return {
         "timeout": timeout,
         "node": node.name,
@@ -127,8 +143,8 @@ def _connections(topology: Topology, node: Node) -> Iterator[_Connection]:
         yield _Connection(
             ENDPOINT, node="", host=endpoint.hostname or "", port=endpoint.port or 443
         )
-    if topology.expects(node) and PROXY in (c.name for c in topology.components(node)):
-        yield _Connection(PROXY, node.name, host=topology.api_service_address, port=443)
+    if topology.expects(node) and (proxy_name := service_proxy(topology, node)):
+        yield _Connection(proxy_name, node.name, topology.api_service_address, 443, is_service=True)
 
 
 def _needed_servers(topology: Topology, node: Node) -> Iterator[_Servers]:

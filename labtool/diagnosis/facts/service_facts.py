@@ -6,6 +6,7 @@ import re
 from collections.abc import Iterator
 
 from labtool.clients.kube.json_client import Api
+from labtool.diagnosis.facts import dns_cache
 from labtool.diagnosis.facts.work_facts import last_change
 from labtool.model import Json
 from labtool.node_scripts.config_redaction import redact_file
@@ -18,18 +19,20 @@ _SERVICE_LABEL = "kubernetes.io/service-name"
 _OTHER_PROXY_LABEL = "service.kubernetes.io/service-proxy-name"
 
 
-def collect(api: Api) -> Json:
+def collect(api: Api, *, has_dns_cache: bool = False) -> Json:
     """Return the `corefile`, its age, and a `sample` of the Services that have a ClusterIP.
 
     `dns_services` has the `NAMESPACE/NAME` of every Service with port 53, by its address.
+    `dns_cache` has the `name`, `corefile` and `age` of NodeLocal DNSCache's ConfigMap, if any.
     """
-    corefile, corefile_age = "", None
-    for item in api.objects(
-        "v1", "configmaps", "kube-system", fieldSelector="metadata.name=coredns"
-    ):
-        corefile = redact_file("Corefile", item.get("data", {}).get("Corefile", ""))
+    corefile, corefile_age, cache = "", None, None
+    for item in _config_maps(api, "coredns"):
+        corefile = _corefile(item)
         if last_change(item) != item["metadata"]["creationTimestamp"]:
             corefile_age = api.age(last_change(item))
+    for item in _config_maps(api, *(dns_cache.NAMES if has_dns_cache else ())):
+        age = api.age(last_change(item))
+        cache = {"name": item["metadata"]["name"], "corefile": _corefile(item), "age": age}
     services = list(_services(api))
     sample = _sample(services, corefile)
     if sample:
@@ -37,6 +40,7 @@ def collect(api: Api) -> Json:
     return {
         "corefile": corefile,
         "corefile_age": corefile_age,
+        "dns_cache": cache,
         "sample": sample,
         "dns_services": {
             address: f"{service['namespace']}/{service['name']}"
@@ -44,6 +48,16 @@ def collect(api: Api) -> Json:
             for address in service["dns_addresses"]
         },
     }
+
+
+def _config_maps(api: Api, *names: str) -> Iterator[Json]:
+    for name in names:
+        selector = f"metadata.name={name}"
+        yield from api.objects("v1", "configmaps", "kube-system", fieldSelector=selector)
+
+
+def _corefile(config_map: Json) -> str:
+    return redact_file("Corefile", config_map.get("data", {}).get("Corefile", ""))
 
 
 def _services(api: Api) -> Iterator[Json]:

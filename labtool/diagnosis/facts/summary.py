@@ -240,7 +240,8 @@ def _untested_services(topology: Topology, api: ApiFacts) -> Iterator[str]:
         yield "DNS, because a NetworkPolicy admits only pods to CoreDNS"
     elif not tests_dns(topology, topology.masters[0]):
         yield "DNS, because labtool did not find both CoreDNS and a Service proxy that it knows"
-    if topology.spec.discovered.has_dns_cache:
+    discovered = topology.spec.discovered
+    if discovered.has_dns_cache and not discovered.dns_cache_addresses:
         yield "the nodes' DNS caches"
     if any(topology.runtime(node.name) is CRI_DOCKERD for node in topology.cluster_nodes):
         yield "the Docker daemon behind cri-dockerd"

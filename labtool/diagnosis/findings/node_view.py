@@ -133,7 +133,10 @@ class NodeView:
 
     def has_address(self, address: str) -> bool:
         """Return whether an interface has an address, such as that of a node-local DNS cache."""
-        interfaces = (self.facts.interfaces or {}).values()
+        # In IPVS mode, every node has the addresses of all Services on this interface.
+        interfaces = (
+            i for name, i in (self.facts.interfaces or {}).items() if name != "kube-ipvs0"
+        )
         return any(own.startswith(f"{address}/") for i in interfaces for own in i["addresses"])
 
     def fails_to_connect(self, component: str) -> bool:

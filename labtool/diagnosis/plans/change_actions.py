@@ -31,6 +31,13 @@ class AwaitName(Action):
 
 
 @dataclass(frozen=True)
+class AwaitUrl(Action):
+    """Waits until a health endpoint on the node succeeds."""
+
+    url: str
+
+
+@dataclass(frozen=True)
 class RequireEndpoint(Action):
     """Stops unless the kubelet would reach an API server of this cluster at a URL."""
 
@@ -62,6 +69,14 @@ class SetStoredServer(ApiAction):
 
 
 @dataclass(frozen=True)
+class KubeVip:
+    """The manifest of a kube-vip that suits any node with its `interface`, if it names one."""
+
+    path: str
+    interface: str
+
+
+@dataclass(frozen=True)
 class JoinControlPlane(Action):
     """Copies the shared files from `source` to a blank host, and lets kubeadm join it.
 
@@ -69,6 +84,7 @@ class JoinControlPlane(Action):
         config: the JoinConfiguration. The source adds a new token for the discovery.
         etcd_data: the data directory of its member. Empty if etcd is external.
         etcd_url: a client URL of the source's member.
+        kube_vip: the source's static pod, which the host starts once it has joined.
     """
 
     source: str
@@ -77,9 +93,15 @@ class JoinControlPlane(Action):
     config: Json
     etcd_data: str
     etcd_url: str
+    kube_vip: KubeVip | None = None
+
+    @property
+    def sent(self) -> tuple[str, ...]:
+        """The files that leave the source."""
+        return (*self.paths, self.kube_vip.path) if self.kube_vip else self.paths
 
     def effects(self) -> Effects:
-        for path in self.paths:
+        for path in self.sent:
             yield Effect(Verb.SEND, Target.FILE, path, self.source, to=self.node)
         if self.etcd_data:
             yield Effect(Verb.CREATE, Target.ETCD_MEMBER, ETCD, self.node)

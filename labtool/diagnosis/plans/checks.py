@@ -59,7 +59,7 @@ def _pod_flows(view: NodeView) -> Iterator[Flow]:
     api = view.observation.api
     # A NetworkPolicy may keep the nodes from CoreDNS.
     if not (api and any(only_pods for *_, only_pods in api.policies or ())):
-        yield from (Flow(view.name, q["host"], name=q["name"]) for q in view.facts.queries[:1])
+        yield from (Flow(view.name, q["host"], name=q["name"]) for q in view.facts.queries)
 
 
 def _part_tests(context: Context, part: Part, *, has_api: bool) -> Iterator[Action]:

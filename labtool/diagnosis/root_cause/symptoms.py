@@ -18,6 +18,7 @@ from labtool.diagnosis.facts.model import (
     CERTIFICATES,
     CONTROLLER_MANAGER,
     DNS,
+    DNS_CACHE,
     ENDPOINT,
     ETCD,
     KUBE_VIP,
@@ -31,7 +32,7 @@ from labtool.diagnosis.facts.model import (
     Part,
 )
 from labtool.diagnosis.facts.observation import RUNNING, ApiFacts, Instance, NodeFacts, Observation
-from labtool.diagnosis.facts.parts import api_entry, kubeconfigs, pod_pattern
+from labtool.diagnosis.facts.parts import api_entry, kubeconfigs, pod_pattern, service_proxy
 from labtool.diagnosis.facts.upstream_errors import error_kind
 from labtool.diagnosis.findings.model import Finding, Weight
 from labtool.diagnosis.root_cause.model import Symptom
@@ -285,7 +286,7 @@ def _connections(topology: Topology, node: Node, facts: NodeFacts) -> Iterator[S
         address = host_port(target["host"], target["port"])
         name = f"{peer.component} on {peer.node}"
         suspects = [peer, Part(NODE, node.name)]
-        if peer.component == PROXY:
+        if flows.is_to_service(target):
             name = "the kubernetes Service"
             suspects = [peer, Part(API), *_api_servers(topology)]
         elif peer == api_entry(topology, node) and local_proxy(topology, node):
@@ -305,9 +306,14 @@ def _connections(topology: Topology, node: Node, facts: NodeFacts) -> Iterator[S
 def _pod_connection(topology: Topology, node: Node, facts: NodeFacts) -> Iterator[Symptom]:
     if error := facts.pod_connection:
         what = f"pods on {node.name} cannot connect to the kubernetes Service"
-        carriers = (Part(name, node.name) for name in (topology.pod_network, PROXY) if name)
-        suspects = *carriers, Part(DNS), *_api_servers(topology)
+        suspects = *_carriers(topology, node)[::-1], Part(DNS), *_api_servers(topology)
         yield _symptom(what, Kind.REFUSED, *suspects, error=error)
+
+
+def _carriers(topology: Topology, node: Node) -> list[Part]:
+    """Return what carries a node's traffic to Services: its Service proxy, and its CNI plugin."""
+    names = dict.fromkeys((service_proxy(topology, node), topology.pod_network))
+    return [Part(name, node.name) for name in names if name]
 
 
 def _unreachable_dns_nodes(observation: Observation) -> list[Part]:
@@ -324,13 +330,18 @@ def _queries(
     expected = {""}
     if any(only_pods for *_, only_pods in api.policies or ()):
         expected.add("timed out")  # a NetworkPolicy keeps the nodes from CoreDNS
-    for query in (q for q in observation.nodes[node.name].queries if q["error"] not in expected):
+    queries = observation.nodes[node.name].queries
+    # A cache's query comes last, and tests the cache only if the Service responds.
+    for query in [query for query in queries if query["error"]][:1]:
+        if query["error"] in expected:
+            continue
         what = f"{node.name} cannot resolve {query['name']}"
-        has_proxy = any(component.name == PROXY for component in topology.components(node))
-        carriers = (PROXY, topology.pod_network) if has_proxy else (topology.pod_network,)
-        path = [*(Part(name, node.name) for name in carriers), *unreachable]
+        path = [*_carriers(topology, node), *unreachable]
         error = f"{query['host']}:53: {query['error']}"
-        if query["error"].isupper():  # a DNS response code, so the path works
+        if query["component"] == DNS_CACHE:
+            what = f"the DNS cache on {what}, which the DNS Service resolves"
+            symptom = _symptom(what, Kind.REFUSED, Part(DNS_CACHE, node.name), error=error)
+        elif query["error"].isupper():  # a DNS response code, so the path works
             symptom = _symptom(what, Kind.REJECTED, Part(DNS), error=error)
         else:
             kind = error_kind(query["error"], Kind.REFUSED)

@@ -37,6 +37,8 @@ _FORMS = {
     "topology.nodes.*.address": _WORD,
     "topology.nodes.*.secondary": _WORD,
     "topology.spec.workloads.*": _WORD,
+    "topology.spec.dns_cache_addresses.*": _WORD,
+    "topology.spec.blank_hosts.*": _WORD,
     "topology.spec.layouts.*.local_api": _WORD,
     "topology.spec.local_proxies.*.name": _WORD,
     "observation.states.*": r"[\w -]+",

@@ -8,6 +8,7 @@ from functools import cached_property
 from urllib.parse import urlsplit
 
 from labtool.model.plan import api_urls, etcd_access, runtimes
+from labtool.model.plan.component_types import workload
 from labtool.model.plan.components import (
     CLUSTER,
     CONTROL_PLANE,
@@ -25,6 +26,10 @@ from labtool.model.spec.node_settings import CONTROL_PLANE_TAINT
 
 # Unlike /readyz, every etcd 3.5 serves this.
 _ETCD_HEALTH = "/health?exclude=NOSPACE&exclude=CORRUPT"
+# No lab has this component.
+_DNS_CACHE = workload(
+    "node-local-dns", "kube-system/daemonset/node-local-dns", process="node-cache"
+)
 
 
 class DiscoveredTopology(Topology):
@@ -34,6 +39,7 @@ class DiscoveredTopology(Topology):
     """
 
     is_lab = False
+    has_inventory = True
     by_kubeadm = True
     has_pod_network = True
     # labtool cannot read the statistics of a load balancer that it did not configure.
@@ -115,7 +121,7 @@ class DiscoveredTopology(Topology):
             yield self._kubelet(node)
             yield replace(self.runtime(node.name).component, ports=())
             for name, where in self.spec.discovered.workloads.items():
-                component = named(name, node.role)
+                component = _DNS_CACHE if name == _DNS_CACHE.name else named(name, node.role)
                 # A workload lists its main port first. The others depend on its configuration.
                 yield replace(component, where=where, ports=component.ports[:1])
 
@@ -133,3 +139,9 @@ class DiscoveredTopology(Topology):
         if self.runtime(node.name) is runtimes.CRI_DOCKERD:
             return replace(kubelet, calls=(*kubelet.calls, runtimes.CRI_DOCKERD.unit))
         return kubelet
+
+
+class DiscoveredLab(DiscoveredTopology):
+    """A lab that is read and judged like a user's own cluster. Its `name` is the lab's."""
+
+    has_inventory = False

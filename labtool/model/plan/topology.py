@@ -94,6 +94,8 @@ class Topology:
     shared_volume: bool = False
     # False for a user's own cluster, which has no state directory and must not be changed.
     is_lab: ClassVar[bool] = True
+    # Whether commands reach the nodes through an inventory, instead of a lab's name.
+    has_inventory: ClassVar[bool] = False
 
     # Groups of nodes
 
@@ -161,7 +163,7 @@ class Topology:
     @property
     def selector(self) -> str:
         """The arguments that select this cluster in a command, such as `labtool status`."""
-        return self.name if self.is_lab else f"-i {shlex.quote(self.name)}"
+        return f"-i {shlex.quote(self.name)}" if self.has_inventory else self.name
 
     @property
     def context(self) -> str:

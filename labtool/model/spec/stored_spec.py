@@ -138,6 +138,8 @@ class Discovered:
         flags: the flags of each node's components.
         layouts: the fields of each node's `NodeLayout`.
         local_proxies: the fields of each node's `LocalProxy`, if it has one.
+        dns_cache_addresses: those on which NodeLocal DNSCache serves each node, if known.
+        blank_hosts: the hosts of the inventory's control-plane group that have not joined.
     """
 
     workloads: dict[str, str] = field(default_factory=dict)
@@ -147,6 +149,8 @@ class Discovered:
     layouts: dict[str, Json] = field(default_factory=dict)
     local_proxies: dict[str, Json] = field(default_factory=dict)
     has_dns_cache: bool = False
+    dns_cache_addresses: tuple[str, ...] = ()
+    blank_hosts: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)

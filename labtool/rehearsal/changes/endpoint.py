@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from http import HTTPStatus
 from urllib.parse import urlsplit
 
 from labtool.console import summarize
 from labtool.diagnosis.facts.model import API, KUBECTL, PROXY
+from labtool.diagnosis.facts.observation import Instance
 from labtool.diagnosis.facts.parts import kubeconfigs
 from labtool.diagnosis.facts.setup import SYSTEM
 from labtool.diagnosis.findings.node_view import NodeView
@@ -68,6 +70,10 @@ def _objects(cluster: Cluster, endpoint: str) -> Iterator[Action]:
         yield change_actions.SetStoredServer(view.name, config_map, "kubeconfig.conf", url)
         yield actions.RestartWorkload(view.name, workload)
         yield actions.AwaitObject(view.name, workload)
+        # Its pod is Ready even if it cannot reach the API, and it resolves names unlike the node.
+        health = view.facts.components.get(PROXY, Instance()).health
+        if health and health["status"] == HTTPStatus.OK:
+            yield change_actions.AwaitUrl(view.name, health["url"])
 
 
 def _node(view: NodeView, url: str) -> Iterator[Action]:

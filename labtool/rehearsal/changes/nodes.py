@@ -22,6 +22,7 @@ from labtool.diagnosis.facts.parsing import mapping
 from labtool.diagnosis.facts.parts import address_of
 from labtool.diagnosis.facts.setup import MANIFESTS, NodeSetup, manifest_path, on_node
 from labtool.diagnosis.findings.node_view import NodeView
+from labtool.diagnosis.findings.rules import kube_vip
 from labtool.diagnosis.findings.rules.credentials import chain_of
 from labtool.diagnosis.findings.rules.kubeadm_settings import edits_since_kubeadm
 from labtool.diagnosis.guard.loads import is_healthy
@@ -33,9 +34,11 @@ from labtool.diagnosis.workloads.link import is_true
 from labtool.errors import UsageError
 from labtool.model import Json
 from labtool.model.plan.components import CONTROL_PLANE, Role
-from labtool.model.plan.node import ETCD_DATA, Node
+from labtool.model.plan.node import API_PORT, ETCD_DATA, Node
+from labtool.model.plan.topology import Topology
+from labtool.model.spec.networks import host_port
 from labtool.rehearsal.changes import certificates
-from labtool.rehearsal.changes.model import Block, Change, Cluster
+from labtool.rehearsal.changes.model import ADMIN, SUPER_ADMIN, Block, Change, Cluster
 from labtool.rehearsal.check.patches import directory_of
 
 _PODS = (ETCD, *CONTROL_PLANE)
@@ -52,16 +55,19 @@ def addition(cluster: Cluster, hosts: Sequence[ClusterHost]) -> Change:
     cluster.require_kubeadm("use its playbook cluster.yml")
     topology, setup = cluster.original.topology, cluster.original.setup
     if not hosts:
+        group = "the inventory's control-plane group"
+        clone = "" if topology.has_inventory else ", and copy the cluster again"
         raise UsageError(
-            "the inventory's control-plane group has no blank host",
-            cause="each of its hosts is unreachable, has files in /etc/kubernetes, or has a Node",
-            next_step="add the new hosts to that group. If one replaces a dead node, first run: "
+            f"{topology.name} has no blank control-plane host",
+            cause="each is unreachable, has files in /etc/kubernetes, or has a Node",
+            next_step=f"add the new hosts to {group}{clone}. If one replaces a dead node, run: "
             f"labtool plan remove-node {topology.selector} NODE",
         )
     if not setup.cluster_configuration.get("controlPlaneEndpoint"):
+        endpoint = _example_endpoint(topology)
         raise UsageError(
             "kubeadm cannot add a control-plane node to a cluster without a controlPlaneEndpoint",
-            next_step=f"labtool plan set-endpoint {topology.selector} HOST:PORT",
+            next_step=f"labtool plan set-endpoint {topology.selector} {endpoint}",
         )
     cluster.require_health()
     source = cluster.masters[0]
@@ -79,13 +85,33 @@ def addition(cluster: Cluster, hosts: Sequence[ClusterHost]) -> Change:
         Block(f"Join {node.name} with the address {node.address}", [*_join(cluster, source, node)])
         for node in nodes
     ]
+    forward = f"Make sure that whatever serves {topology.endpoint} also uses the new API servers."
     return Change(
         f"Add {summarize([node.name for node in nodes])} to the control plane",
         blocks,
         list(_prerequisites(cluster, source, len(nodes))),
-        [f"Add the new API servers to whatever serves {topology.endpoint}."],
+        [] if _kube_vip(source) else [forward],
         nodes,
     )
+
+
+def _example_endpoint(topology: Topology) -> str:
+    """Return the load balancer of a lab, or else a placeholder."""
+    balancers = () if topology.has_inventory else topology.balancers
+    return host_port(balancers[0].address, API_PORT) if balancers else "HOST:PORT"
+
+
+def _kube_vip(source: NodeView) -> change_actions.KubeVip | None:
+    """Return the node's kube-vip, unless it has settings or files that only this node has."""
+    own = rf"(?<![\w.-])({re.escape(source.name)}|{re.escape(source.node.address)})(?![\w.-])"
+    for instance in kube_vip.candidates(source):
+        text = source.facts.text(instance.path)
+        volumes = mappings(mapping(text)["spec"], "volumes")
+        files = {volume.get("hostPath", {}).get("path") for volume in volumes}
+        if files <= {ADMIN, SUPER_ADMIN} and not re.search(own, text):
+            interface = instance.variables.get("vip_interface", "")
+            return change_actions.KubeVip(instance.path, interface)
+    return None
 
 
 def _endpoint_host(view: NodeView) -> set[str]:
@@ -101,6 +127,9 @@ def _prerequisites(cluster: Cluster, source: NodeView, added: int) -> Iterator[s
     )
     yield "If a join fails, run the command that undoes it before you plan again."
     manifests = {path for path in own.files if posixpath.dirname(path) == MANIFESTS}
+    if instance := _kube_vip(source):
+        manifests.discard(instance.path)
+        yield f"Each new node also gets kube-vip's manifest, {instance.path}."
     if others := sorted(manifests - {*map(manifest_path, _PODS)}):
         yield f"These static pods of {source.name} are not copied: {', '.join(others)}."
     if ETCD in source.components and (count := len(cluster.masters) + added) % 2 == 0:
@@ -182,6 +211,7 @@ def _join(cluster: Cluster, source: NodeView, node: Node) -> Iterator[Action]:
         _configuration(source, own, node),
         local.get("dataDir", ETCD_DATA) if ETCD in source.components else "",
         source.flags(ETCD).get("advertise-client-urls", "").partition(",")[0],
+        _kube_vip(source),
     )
     yield actions.AwaitObject(source.name, f"node/{node.name}")
 
@@ -256,10 +286,13 @@ def removal(cluster: Cluster, name: str) -> Change:
         f"**This cannot be undone.** Make sure that the host of {name} never starts again with its "
         "present disk. The pods that were on it start elsewhere."
     )
-    after = (
-        "To replace it, put a blank host in its place in the inventory, and run "
-        f"`labtool plan add-nodes {topology.selector}`. Otherwise, remove it from the inventory, "
-        f"and from whatever serves {topology.endpoint}."
-    )
+    join = f"`labtool plan add-nodes {topology.selector}`"
+    after = f"To join {name} again once it is blank, run {join}."
+    if topology.has_inventory:
+        after = (
+            f"To replace it, put a blank host in its place in the inventory, and run {join}. "
+            "Otherwise, remove it from the inventory, and from whatever serves "
+            f"{topology.endpoint}."
+        )
     blocks = [Block(f"Remove {name}", steps)]
     return Change(f"Remove the dead control-plane node {name}", blocks, [before], [after])

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 from labtool import parallel
@@ -14,11 +14,11 @@ from labtool.console import Console, summarize
 from labtool.diagnosis.facts import setup_reader
 from labtool.diagnosis.facts.manifests import manifest_flags
 from labtool.diagnosis.facts.model import API, ETCD
-from labtool.diagnosis.facts.setup import SYSTEM, Setup
+from labtool.diagnosis.facts.setup import Setup
 from labtool.diagnosis.render.shell.script import Logins
 from labtool.errors import LabtoolError, UsageError
 from labtool.model.plan import subnets
-from labtool.model.plan.node import Node
+from labtool.model.plan.node import API_PORT, Node
 from labtool.model.plan.topology import Topology
 from labtool.model.spec import versions
 from labtool.model.spec.lab_spec import LabSpec
@@ -66,11 +66,13 @@ class Request:
     Attributes:
         allow: the addresses and CIDRs that it may reach.
         snapshot: an etcd backup with the original's other objects.
+        blank_hosts: the original's hosts that have not joined, if the copy should have them too.
     """
 
     name: str
     allow: Sequence[str] = ()
     snapshot: Path | None = None
+    blank_hosts: Sequence[str] = ()
 
 
 def create(
@@ -83,17 +85,19 @@ def create(
         LabtoolError: a node could not be read, or the copy does not work.
     """
     _require_free_name(request.name, console)
-    plan = layout.plan(original, request.name, _version(original, console), request.allow)
+    version = _version(original, console)
+    plan = layout.plan(original, request.name, version, request.allow, request.blank_hosts)
     if request.snapshot:
         stored_objects.require_readable(request.snapshot)
     etcd = etcd_release.obtain(original, versions.release(plan.spec.release), console)
     topology = lifecycle.create(_on_free_subnet(plan.spec, original), console).topology
     try:
         with operations.lock(topology.name):
-            notes = _Copier(original, plan, topology, console).run(etcd, request.snapshot)
+            joined = _without_blank_hosts(original, plan, topology, console)
+            notes = _Copier(original, plan, joined, console).run(etcd, request.snapshot)
             with console.step("Compare the copy with the original", summary=False):
-                initial = originals.read(topology, DockerProvider())
-            translate = _translation(original, plan, topology)
+                initial = originals.read(joined, DockerProvider())
+            translate = _translation(original, plan, joined)
             measured = differences.measured(original, initial, plan.originals, translate)
             all_differences = (*differences.ALWAYS, *plan.differences, *measured, *notes)
             result = Record(original, initial, plan.originals, all_differences, logins)
@@ -141,6 +145,20 @@ def _translation(original: Original, plan: Layout, copy: Topology) -> translatio
     return translation.between(original, copy, plan.originals, layout.external_etcd(original))
 
 
+def _without_blank_hosts(
+    original: Original, plan: Layout, copy: Topology, console: Console
+) -> Topology:
+    """Make the nodes that stand for blank hosts leave the cluster, and return the rest of it."""
+    for name in plan.blank:
+        with console.step(f"Make {name} a blank host"):
+            used = images.of_cluster(original, _translation(original, plan, copy))
+            aliases = (images.alias(copy.versions, *image) for image in used.items())
+            for argv in (["/usr/local/sbin/labtool-kubeadm", "leave"], *aliases):
+                result = DockerProvider().execute(copy, copy.node(name), argv)
+                result.require(f"failed to make {name} a blank host")
+    return replace(copy, nodes=tuple(node for node in copy.nodes if node.name not in plan.blank))
+
+
 class _Copier:
     """Turns a new stock lab into the copy."""
 
@@ -161,7 +179,7 @@ class _Copier:
                 objects.copy_foundation()
                 objects.copy_nodes(self._plan.originals)
                 parallel.each(self._tag_add_on_images, copy.cluster_nodes)
-                objects.copy_add_ons()
+                objects.copy_add_ons(self._server)
             with console.step("Copy the nodes' files"):
                 if etcd:
                     etcd_release.replace_external(self._provider, copy, etcd)
@@ -205,6 +223,8 @@ class _Copier:
             etcd_release.replace_stacked(self._provider, pair, changes, etcd)
         kubelet.add(pair, changes, needs_signed_certificate=self._verifies_kubelets)
         containerd.add(pair, changes)
+        if self._server:
+            kubeadm.set_server(changes, self._server)
         redacted = (path for path, text in changes.files.items() if MARK in text)
         changes.differences += [
             f"{path} has {MARK} in place of a possible secret" for path in redacted
@@ -212,18 +232,21 @@ class _Copier:
         return changes
 
     @property
+    def _server(self) -> str:
+        """The API's URL if the original's clients use its only server, or else ""."""
+        has_endpoint = self._original.setup.cluster_configuration.get("controlPlaneEndpoint")
+        is_direct = self._plan.blank and not has_endpoint
+        return f"https://{self._copy.masters[0].url_host}:{API_PORT}" if is_direct else ""
+
+    @property
     def _verifies_kubelets(self) -> bool:
         flags = (manifest_flags(node.manifest(API)) for node in self._original.setup.nodes.values())
         return any(own.get("kubelet-certificate-authority") for own in flags)
 
     def _tag_add_on_images(self, node: Node) -> None:
-        for plural, name in setup_reader.ADD_ONS.items():
-            if workload := self._original.setup.find(plural, name, SYSTEM):
-                image = self._translate(
-                    workload["spec"]["template"]["spec"]["containers"][0]["image"]
-                )
-                argv = images.alias(self._copy.versions, name, images.without_digest(image))
-                self._provider.execute(self._copy, node, argv).require(f"cannot tag {image}")
+        for name, image in images.of_add_ons(self._original, self._translate).items():
+            argv = images.alias(self._copy.versions, name, image)
+            self._provider.execute(self._copy, node, argv).require(f"cannot tag {image}")
 
     def _wait_for_cluster(self, api: Api) -> None:
         copy = self._copy

@@ -2,8 +2,34 @@
 
 from __future__ import annotations
 
+from labtool.diagnosis.facts.model import ETCD
+from labtool.diagnosis.facts.parsing import mapping
+from labtool.diagnosis.facts.setup import SYSTEM
+from labtool.diagnosis.facts.setup_reader import ADD_ONS
+from labtool.model import Json
+from labtool.model.plan.components import CONTROL_PLANE
 from labtool.model.spec import versions
 from labtool.model.spec.versions import Versions
+from labtool.rehearsal.copy.translation import Translation
+from labtool.rehearsal.original import Original
+
+
+def of_add_ons(original: Original, translate: Translation) -> dict[str, str]:
+    """Return the images of kube-proxy and CoreDNS, by component."""
+    workloads = {name: original.setup.find(kind, name, SYSTEM) for kind, name in ADD_ONS.items()}
+    return {name: _of(w["spec"]["template"], translate) for name, w in workloads.items() if w}
+
+
+def of_cluster(original: Original, translate: Translation) -> dict[str, str]:
+    """Return the images that a new control-plane node needs, by component."""
+    node = original.setup.nodes[original.topology.masters[0].name]
+    pods = {name: mapping(node.manifest(name)) for name in (ETCD, *CONTROL_PLANE)}
+    static = {name: _of(pod, translate) for name, pod in pods.items() if pod}
+    return static | of_add_ons(original, translate)
+
+
+def _of(pod: Json, translate: Translation) -> str:
+    return without_digest(translate(pod["spec"]["containers"][0]["image"]))
 
 
 def without_digest(image: str) -> str:

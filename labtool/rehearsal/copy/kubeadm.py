@@ -41,3 +41,11 @@ def add(pair: NodePair, changes: Changes, cluster_configuration: Json) -> None:
             "kind": "UpgradeConfiguration",
             "node": {"patches": {"directory": directory}},
         })  # fmt: skip
+
+
+def set_server(changes: Changes, url: str) -> None:
+    """Make the kubeconfigs bypass the lab's load balancer."""
+    files = "find /etc/kubernetes -maxdepth 1 -name '*admin.conf' -o -name kubelet.conf"
+    changes.commands.append(
+        ["sh", "-ec", f'sed -i "s|server: .*|server: $1|" $({files})', "sh", url]
+    )

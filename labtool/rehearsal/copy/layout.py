@@ -43,14 +43,22 @@ class Layout:
         originals: the Kubernetes nodes of the original that each of the copy's stands for. It gets
             the files of the first.
         differences: what the copy cannot have, as sentences.
+        blank: the control-plane nodes that stand for the original's blank hosts.
     """
 
     spec: LabSpec
     originals: dict[str, tuple[str, ...]]
     differences: tuple[str, ...]
+    blank: tuple[str, ...] = ()
 
 
-def plan(original: Original, name: str, version: str, allow: Sequence[str]) -> Layout:
+def plan(
+    original: Original,
+    name: str,
+    version: str,
+    allow: Sequence[str],
+    blank_hosts: Sequence[str] = (),
+) -> Layout:
     """Return the layout of a copy that runs a version of Kubernetes.
 
     Raises:
@@ -59,16 +67,15 @@ def plan(original: Original, name: str, version: str, allow: Sequence[str]) -> L
     """
     _require_readable(original)
     differences: list[str] = []
-    masters = original.topology.masters[: _control_plane_size(original, differences)]
+    hosts = [*(node.name for node in original.topology.masters), *blank_hosts]
+    masters = hosts[: _control_plane_size(original, len(hosts), differences)]
     etcd = _odd(min(len(external_etcd(original)), ETCD_MAX))
     if etcd != len(external_etcd(original)):
         differences.append(
             f"the external etcd has {counted(etcd, 'member')}, as labs need an odd number"
         )
     groups = _worker_groups(original, NODES_MAX - len(masters) - etcd, differences)
-    by_default: dict[str, tuple[str, ...]] = {
-        f"m{n}": (node.name,) for n, node in enumerate(masters, 1)
-    }
+    by_default: dict[str, tuple[str, ...]] = {f"m{n}": (m,) for n, m in enumerate(masters, 1)}
     by_default |= {f"w{n}": group for n, group in enumerate(groups, 1)}
     names = _names(by_default, name)
     counts = {"master": len(masters), "worker": len(groups), "etcd": etcd}
@@ -86,7 +93,9 @@ def plan(original: Original, name: str, version: str, allow: Sequence[str]) -> L
     spec = lab_yaml.build(values)
     _require_separate(original, spec.network.allow)
     originals = {names.get(default, default): group for default, group in by_default.items()}
-    return Layout(spec, originals, tuple(differences))
+    blank = tuple(originals)[len(original.topology.masters) : len(masters)]
+    joined = {node: group for node, group in originals.items() if node not in blank}
+    return Layout(spec, joined, tuple(differences), blank)
 
 
 def external_etcd(original: Original) -> list[str]:
@@ -156,8 +165,7 @@ def _odd(count: int) -> int:
     return count if count % 2 else max(count - 1, 0)
 
 
-def _control_plane_size(original: Original, differences: list[str]) -> int:
-    actual = len(original.topology.masters)
+def _control_plane_size(original: Original, actual: int, differences: list[str]) -> int:
     size = min(actual, MASTERS_MAX) if external_etcd(original) else _odd(min(actual, MASTERS_MAX))
     if size != actual:
         differences.append(

@@ -92,11 +92,16 @@ class Objects:
             spec = {"taints": taints, "unschedulable": obj["spec"].get("unschedulable")}
             self._api.patch(node_path(name), {"metadata": {"labels": labels}, "spec": spec})
 
-    def copy_add_ons(self) -> None:
-        """Copy kubeadm's ConfigMaps, CoreDNS and kube-proxy. Their images must have been tagged."""
+    def copy_add_ons(self, server: str = "") -> None:
+        """Copy kubeadm's ConfigMaps, CoreDNS and kube-proxy. Their images must have been tagged.
+
+        kube-proxy uses `server` instead of the lab's endpoint, if that is set.
+        """
         for built in self._built.objects["configmaps"]:
             if original := _same(self._original, "configmaps", built):
                 data = self._config_map(built, self._translate.data(original["data"]))
+                if server and (text := data.get("kubeconfig.conf")):
+                    data["kubeconfig.conf"] = re.sub("server: .*", f"server: {server}", text)
                 if data != built["data"]:
                     self._put("configmaps", original | {"data": data})
                     self._restart_pods_of(built["metadata"]["name"])

@@ -1,11 +1,13 @@
 """kube-vip in a kubeadm cluster that labtool reaches only over SSH."""
 
+import json
 import re
 
 import pytest
 
 from tests.helpers.e2e.accidents import Operator
 from tests.helpers.e2e.harness import until
+from tests.helpers.e2e.inventories import LOSE_DISK
 
 pytestmark = [pytest.mark.e2e, pytest.mark.kubeadm, pytest.mark.feature("kube-vip")]
 
@@ -114,6 +116,21 @@ def test_planned_renewal_restarts_kube_vip(lab, operator):
         operator.paste(stage["script"])
     operator.wait_until_healthy(240)
     assert all(lab.script(node, "pidof kube-vip") != before[node] for node in MASTERS)
+
+
+def test_replaced_node_gets_kube_vip_and_can_take_the_address(lab, operator):
+    lab.script("m1", FAULTS["kubeconfig-of-init"][1])  # only m1 has that file
+    lab.script("m3", LOSE_DISK)
+    for plan in ("plan remove-node m3 --json", "plan add-nodes --json"):
+        printed = until(lambda: operator.run(plan).out, 180, f"there is a {plan}")  # noqa: B023
+        for stage in json.loads(printed)["stages"]:
+            operator.paste(stage["script"])
+    operator.wait_until_healthy(240)
+
+    for node in ("m1", "m2"):
+        lab.script(node, f"mv {MANIFEST} /root")
+    show = f"ip address show to {lab.topology['virtual_address']}"
+    until(lambda: lab.script("m3", show), 90, "m3 has the address")
 
 
 def test_status_names_the_kubeconfig_that_init_needs(labs, tmp_path):

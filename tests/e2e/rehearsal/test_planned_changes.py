@@ -3,6 +3,7 @@
 The tests share one cluster, which grows from one control-plane node to three.
 """
 
+import json
 import re
 from itertools import pairwise
 
@@ -10,7 +11,7 @@ import pytest
 
 from tests.helpers.e2e.accidents import Operator
 from tests.helpers.e2e.harness import docker_cli, until
-from tests.helpers.e2e.inventories import ERASE, SECRET, node_files
+from tests.helpers.e2e.inventories import ERASE, LOSE_DISK, SECRET, node_files
 
 pytestmark = [pytest.mark.e2e, pytest.mark.kubeadm, pytest.mark.feature("planned-changes")]
 
@@ -53,6 +54,7 @@ until [ -e stop ]; do
 done >writes
 rm stop
 """
+ADMIN = "/etc/kubernetes/admin.conf"
 # A kubelet in a container needs these two files.
 MAKE_BLANK = f"""
 tar -C /etc/kubernetes -cf /root/container.tar kubelet.conf.d resolv.conf
@@ -74,10 +76,6 @@ class Site:
 
     def wait_until_healthy(self):
         self.operator.wait_until_healthy(420)
-
-    def wait_until_nodes_can_join(self):
-        """`status` reports the blank hosts of an inventory as faults."""
-        until(lambda: not self.operator.run("plan add-nodes").code, 180, "there is a plan")
 
     def refusal(self, plan, *arguments):
         result = self.operator.run(f"plan {plan}", *arguments)
@@ -132,6 +130,39 @@ def site(labs, tmp_path_factory):
     lab.delete()
 
 
+def test_every_plan_runs_on_a_copy_with_the_blank_hosts(site, labs):
+    operator, copy = site.operator, labs.name("planned")
+
+    def apply(plan, *arguments):
+        command = " ".join(["labtool plan", plan, copy, *arguments, "--json"])
+        printed = until(lambda: operator.paste(command, code=None).out, 180, command)
+        stages = json.loads(printed)["stages"]
+        assert stages
+        for stage in stages:
+            assert "ssh " not in stage["script"]
+            assert operator.paste(stage["script"]).out.endswith("OK\n")
+
+    status = operator.paste("labtool status -i all.ini --json").data
+    assert [note["command"] for note in status["notes"]] == ["labtool plan add-nodes -i all.ini"]
+    files = node_files(site.lab)
+    try:
+        created = operator.paste(f"labtool clone -i all.ini --name {copy}")
+        assert f"next: labtool plan add-nodes {copy}" in created.err
+        refusal = operator.paste(f"labtool plan add-nodes {copy}", code=2).err
+        apply("set-endpoint", re.search(rf"set-endpoint {copy} (\S+)", refusal)[1])
+        apply("add-nodes")
+        apply("add-name", "api.example.test")
+        apply("renew-certs")
+        operator.paste(f"labtool shell {copy} m3 -- sh -c '{LOSE_DISK}'")
+        apply("remove-node", "m3")
+        apply("add-nodes")
+        operator.paste(f"labtool shell {copy} m3 -- kubectl --kubeconfig {ADMIN} get secrets -A")
+        until(lambda: not operator.paste(f"labtool status {copy}", code=None).code, 120, "healthy")
+    finally:
+        operator.paste(f"labtool delete {copy} --yes", code=None)
+    assert node_files(site.lab) == files
+
+
 def test_new_name_is_served_without_a_restart_and_can_be_undone(site):
     files, process = node_files(site.lab), site.lab.script("m1", "pidof kube-apiserver")
     assert site.stages("add-name", "API.example.test")
@@ -153,14 +184,14 @@ def test_one_control_plane_node_becomes_three(site):
     site.apply("set-endpoint", site.endpoint)
     assert site.endpoint in site.lab.script("w1", "grep server: /etc/kubernetes/kubelet.conf")
     assert site.endpoint in site.lab.script("m1", "kubectl -n kube-system get cm/kube-proxy -oyaml")
-    site.wait_until_nodes_can_join()
+    site.wait_until_healthy()
 
     # With two members, the undo must remove the member before it erases the data.
     messages = site.operator.paste(site.stages("add-nodes")[0]["script"]).err
     site.lab.script("m2", re.search(r"To undo this on m2: (.*)", messages)[1])
     assert site.lab.voters("m1") == {"m1"}
     assert not site.lab.script("m2", "find /etc/kubernetes /srv /root -name '*.key'")
-    site.wait_until_nodes_can_join()
+    site.wait_until_healthy()
 
     site.apply("add-nodes")
 
@@ -185,7 +216,7 @@ def test_dead_node_is_replaced(site):
 
     site.apply("remove-node", "m3")
     docker_cli("start", site.lab.machine("m3"))
-    site.wait_until_nodes_can_join()
+    site.wait_until_healthy()
     site.apply("add-nodes")
 
     site.assert_three_members()

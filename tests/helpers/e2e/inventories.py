@@ -16,6 +16,8 @@ grep -o ' /var/lib/kubelet/[^ ]*' /proc/mounts | xargs -r umount
 rm -rf /etc/kubernetes/* /var/lib/kubelet/* /var/lib/etcd/* /etc/cni/net.d/* /var/lib/cni/* \
   /srv/keys /var/log/pods/* /root/.kube /var/lib/labtool-recovery-*
 """
+# Kills a control-plane node, as docs/labs/planned-changes.md describes for a copy.
+LOSE_DISK = "kubeadm reset phase cleanup-node; rm -r /var/lib/etcd/member"
 # Everything except logs and the state of running components.
 FILES = """
 find / /tmp /var -xdev \\( -path /var/log -o -path /var/lib/etcd -o -path /var/lib/kubelet \

@@ -28,6 +28,7 @@ from labtool.provision.in_container import agent, image, shares, vm
         ("etcd status --endpoints=127.0.0.1:2379", False, False),
         ("etcd check --inventory hosts.ini --drill", False, False),
         ("etcd check -ihosts.ini", False, False),
+        ("plan renew-certs -i hosts.ini", False, False),
         ("etcd check containers --drill", True, True),
         ("etcd drill --local", False, True),
         ("etcd drill --list", False, False),

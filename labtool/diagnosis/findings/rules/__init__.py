@@ -37,6 +37,7 @@ from labtool.diagnosis.findings.rules import (
     pod_network,
     reset_node,
     service_addresses,
+    service_proxy,
     shared_keys,
     static_pods,
     unit_files,
@@ -82,6 +83,7 @@ def _find(topology: Topology, observation: Observation) -> list[Finding]:
         *dns.findings(topology, observation),
     ]
     findings += [*default_roles.findings(views), *service_addresses.findings(views)]
+    findings += service_proxy.findings(views)
     if not topology.configures_cluster:
         findings += baselines.findings(views)
     defects = [finding for finding in findings if finding.weight > Weight.CHANGE]

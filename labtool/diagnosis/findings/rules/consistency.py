@@ -171,8 +171,10 @@ def _cluster_dns(view: NodeView) -> Iterator[Finding]:
     is_unread = api and "services" in api.unread
     if is_unread or not stored or not mapping(view.facts.text(file)):
         return
+    usual = _first_item(stored.get("clusterDNS"))
+    is_cached = usual in view.topology.spec.discovered.dns_cache_addresses
     for field, flag, expected in (
-        ("clusterDNS", "cluster-dns", view.topology.dns_address),
+        ("clusterDNS", "cluster-dns", usual if is_cached else view.topology.dns_address),
         ("clusterDomain", "cluster-domain", view.topology.domain),
     ):
         override = view.flags(KUBELET).get(flag)

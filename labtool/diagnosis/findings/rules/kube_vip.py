@@ -25,7 +25,7 @@ _ADMIN_DENIED = re.compile(r'User \\*"kubernetes-admin\\*" cannot')
 
 
 @dataclass(frozen=True)
-class _Candidate:
+class Candidate:
     """A node that can take the virtual IP, and the variables in its manifest."""
 
     view: NodeView
@@ -53,12 +53,12 @@ class _Candidate:
 
 def findings(views: Sequence[NodeView]) -> Iterator[Finding]:
     """Yield why an instance cannot work, and whether the address has no holder or several."""
-    candidates = [candidate for view in views for candidate in _candidates(view)]
-    for candidate in candidates:
+    instances = [candidate for view in views for candidate in candidates(view)]
+    for candidate in instances:
         yield from _wrong_interface(candidate)
         yield from _waits_for_init(candidate)
-    for address in dict.fromkeys(candidate.address for candidate in candidates):
-        rivals = [candidate for candidate in candidates if candidate.address == address]
+    for address in dict.fromkeys(candidate.address for candidate in instances):
+        rivals = [candidate for candidate in instances if candidate.address == address]
         holders = [view for view in views if view.has_address(address)]
         if len(holders) > 1:
             yield _several_holders(rivals, holders)
@@ -70,7 +70,7 @@ def _is_true(value: str | None) -> bool:
     return str(value).lower() in {"1", "t", "true"}  # as in Go's strconv.ParseBool
 
 
-def _candidates(view: NodeView) -> Iterator[_Candidate]:
+def candidates(view: NodeView) -> Iterator[Candidate]:
     """Yield the node's instance. In the other modes, every node or none has the address."""
     if KUBE_VIP not in view.components or view.facts.interfaces is None:
         return
@@ -81,10 +81,10 @@ def _candidates(view: NodeView) -> Iterator[_Candidate]:
             variables = {str(item.get("name")): str(item.get("value", "")) for item in env}
             if _is_true(variables.get("vip_arp")) and _is_true(variables.get("cp_enable")):
                 address = ip_address(variables.get("address") or variables.get("vip_address", ""))
-                yield _Candidate(view, path, variables, str(address))
+                yield Candidate(view, path, variables, str(address))
 
 
-def _wrong_interface(own: _Candidate) -> Iterator[Finding]:
+def _wrong_interface(own: Candidate) -> Iterator[Finding]:
     view, name = own.view, own.variables.get("vip_interface")
     interfaces = view.facts.interfaces or {}
     if not name:  # kube-vip then uses that of the default route
@@ -117,7 +117,7 @@ def _wrong_interface(own: _Candidate) -> Iterator[Finding]:
     )
 
 
-def _several_holders(rivals: list[_Candidate], holders: list[NodeView]) -> Finding:
+def _several_holders(rivals: list[Candidate], holders: list[NodeView]) -> Finding:
     first, names = rivals[0], [view.name for view in holders]
     what = f"{join_names(names)} have the virtual IP {first.address} at the same time"
     leases = {rival.lease for rival in rivals}
@@ -143,7 +143,7 @@ def _several_holders(rivals: list[_Candidate], holders: list[NodeView]) -> Findi
     )
 
 
-def _no_holder(rivals: list[_Candidate]) -> Iterator[Finding]:
+def _no_holder(rivals: list[Candidate]) -> Iterator[Finding]:
     """Yield a finding if every control-plane node was observed to lack the address."""
     first = rivals[0]
     topology, nodes = first.view.topology, first.view.observation.nodes
@@ -166,7 +166,7 @@ def _no_holder(rivals: list[_Candidate]) -> Iterator[Finding]:
     )
 
 
-def _waits_for_init(own: _Candidate) -> Iterator[Finding]:
+def _waits_for_init(own: Candidate) -> Iterator[Finding]:
     """Yield a finding if kubeadm init and kube-vip wait for each other."""
     view = own.view
     if view.stored.get("cluster") or not _ADMIN_DENIED.search(own.error):

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from functools import partial
 
@@ -26,6 +26,14 @@ def findings(topology: Topology, nodes: dict[str, Json]) -> Iterator[Finding]:
         is_notable = finding.weight > Weight.CHANGE or finding.id == "node-cordoned"
         # Taints, and Nodes without a pod CIDR, are normal in a user's own cluster.
         yield replace(finding, is_note=topology.is_lab or is_notable)
+    if blank := topology.spec.discovered.blank_hosts:
+        yield _blank_hosts(topology, blank)
+
+
+def _blank_hosts(topology: Topology, hosts: Sequence[str]) -> Finding:
+    what = f"the control-plane group has blank hosts, which have not joined: {summarize(hosts)}"
+    command = f"labtool plan add-nodes {topology.selector}"
+    return Finding("host-not-joined", Weight.DEFECT, what, (), "", command).as_warning()
 
 
 def _registration(topology: Topology, node: Node, registered: Json | None) -> Iterator[Finding]:
@@ -37,7 +45,9 @@ def _registration(topology: Topology, node: Node, registered: Json | None) -> It
             terms = (f"nodes {name} not found",)
             yield differs("node-unregistered", what=what, parts=[kubelet], terms=terms)
         return
-    if not registered["pod_cidrs"] and topology.pod_network:
+    # Calico and Cilium can assign addresses without it.
+    needs_cidr = topology.is_lab or not topology.cni.has_own_state
+    if not registered["pod_cidrs"] and topology.pod_network and needs_cidr:
         yield differs(
             "node-pod-cidr-missing",
             what=f"Node {name} has no pod CIDR",

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
-from labtool.diagnosis.facts import kubeadm_facts
+from labtool.diagnosis.facts import dns_cache, kubeadm_facts
 from labtool.diagnosis.facts.corrections import restores_value
-from labtool.diagnosis.facts.model import API, DNS, KUBE_VIP, KUBEADM, PROXY, Part
+from labtool.diagnosis.facts.model import API, DNS, DNS_CACHE, KUBE_VIP, KUBEADM, PROXY, Part
 from labtool.diagnosis.facts.observation import Observation
 from labtool.diagnosis.facts.parsing import Edit, edits, mapping
 from labtool.diagnosis.findings.model import Finding, Weight, about_object
@@ -129,6 +129,8 @@ def _how_to_recreate(topology: Topology, parts: tuple[Part, ...]) -> str:
         return f"apply the manifest or chart of {topology.cni.name} again"
     if is_from_kubespray(topology):
         return "create it again, or run Kubespray's cluster.yml"
+    if parts == (Part(DNS_CACHE),):
+        return "apply the manifest of NodeLocal DNSCache again"
     return "create it again; `kubeadm init phase --help` lists what kubeadm can recreate"
 
 
@@ -162,6 +164,8 @@ def owners(topology: Topology, full_name: str) -> tuple[Part, ...]:
     namespace, _, name = full_name.partition("/")[2].rpartition("/")
     if name == "kube-dns":
         return (Part(DNS),)
+    if name in dns_cache.NAMES:
+        return (Part(DNS_CACHE),)
     if name.removeprefix("system:") in ELECTED:
         return (Part(name.removeprefix("system:")),)
     workloads = {

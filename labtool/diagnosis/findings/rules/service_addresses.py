@@ -5,44 +5,89 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from labtool.diagnosis import commands
+from labtool.diagnosis.facts import dns_cache
 from labtool.diagnosis.facts.flows import is_within
-from labtool.diagnosis.facts.model import DNS, KUBELET, Part
-from labtool.diagnosis.findings.model import Finding, Weight
+from labtool.diagnosis.facts.model import DNS, DNS_CACHE, KUBELET, Part
+from labtool.diagnosis.findings.model import Finding, Weight, about_object
 from labtool.diagnosis.findings.node_view import NodeView
+from labtool.model import Json
+from labtool.model.plan.topology import Topology
 
 _DNS_SERVICE = "kube-system/kube-dns"
 
 
 def findings(views: Sequence[NodeView]) -> Iterator[Finding]:
-    """Yield a finding if no Service has the DNS address that all kubelets give to pods."""
+    """Yield a finding if no Service has the DNS address that the kubelets or the caches use."""
     kubelets = [view for view in views if KUBELET in view.components]
+    if not kubelets:
+        return
+    topology, api = kubelets[0].topology, kubelets[0].observation.api
+    facts = (api and api.services) or {}
+    services = facts.get("dns_services", {})
+    # labtool discovers the Service's address only in a cluster that it did not configure.
+    named = (ip for ip, name in services.items() if name == _DNS_SERVICE)
+    actual = next(named, "") if topology.configures_cluster else topology.dns_address
+    if actual in services:
+        yield from _of_kubelets(kubelets, services, actual)
+        yield from _of_caches(kubelets, facts, actual)
+
+
+def _of_kubelets(kubelets: Sequence[NodeView], services: Json, actual: str) -> Iterator[Finding]:
     addresses = {_cluster_dns(view) for view in kubelets}
     if len(addresses) != 1:  # consistency.py reports a kubelet that differs
         return
     (address,), view = addresses, kubelets[0]
-    topology, api = view.topology, view.observation.api
-    services = ((api and api.services) or {}).get("dns_services", {})
-    # labtool discovers the Service's address only in a cluster that it did not configure.
-    named = (ip for ip, name in services.items() if name == _DNS_SERVICE)
-    actual = next(named, "") if topology.configures_cluster else topology.dns_address
-    service = services.get(actual)
     is_served = address in services or any(kubelet.has_address(address) for kubelet in kubelets)
-    if not service or is_served or not is_within(address, topology.service_cidr):
+    if is_served or not is_within(address, view.topology.service_cidr):
         return
-    if address not in _stored_addresses(view):
-        return  # the kubelets were edited, and not the Service
-    yield Finding(
+    if address in _stored_addresses(view):  # otherwise the kubelets were edited
+        clients = f"the kubelets give pods {address} as their DNS server"
+        yield _moved(view.topology, services[actual], actual, address, clients)
+
+
+def _of_caches(kubelets: Sequence[NodeView], facts: Json, actual: str) -> Iterator[Finding]:
+    """Blame whichever changed last: the Service, or the address in the caches' Corefile."""
+    topology, cache = kubelets[0].topology, facts.get("dns_cache")
+    queries = (query for view in kubelets for query in view.facts.queries)
+    if not cache or not any(q["error"] for q in queries if q["component"] == DNS_CACHE):
+        return
+    upstreams = dns_cache.upstreams(cache["corefile"], topology.domain)
+    if not upstreams or facts["dns_services"].keys() & upstreams:
+        return
+    address, service = upstreams[0], facts["dns_services"][actual]
+    clients = f"the nodes' DNS caches forward the cluster's names to {address}"
+    is_newer = any(s["address"] == actual and s["age"] < cache["age"] for s in facts["sample"])
+    if is_newer and is_within(address, topology.service_cidr):
+        yield _moved(topology, service, actual, address, clients, Part(DNS_CACHE))
+        return
+    yield about_object(
+        topology,
+        f"configmap/kube-system/{cache['name']}",
+        "dns-cache-upstream",
+        Weight.FAULT,
+        f"{clients}, but the Service {service} has the address {actual}",
+        (Part(DNS_CACHE),),
+        age=cache["age"],
+        field="data.Corefile",
+        actual=address,
+        expected=actual,
+    )
+
+
+def _moved(
+    topology: Topology, service: str, actual: str, expected: str, clients: str, *parts: Part
+) -> Finding:
+    return Finding(
         "dns-service-address",
         Weight.FAULT,
-        f"the Service {service} has the address {actual}, but the kubelets give "
-        f"pods {address} as their DNS server",
-        (Part(DNS),),
+        f"the Service {service} has the address {actual}, but {clients}",
+        (*parts, Part(DNS)),
         "",
         commands.kubectl(topology, "get services -n kube-system"),
         object=f"service/{service}",
         field="spec.clusterIP",
         actual=actual,
-        expected=address,
+        expected=expected,
     )
 
 

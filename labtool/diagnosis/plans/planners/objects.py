@@ -14,6 +14,7 @@ from labtool.diagnosis.facts.corrections import (
 from labtool.diagnosis.facts.model import (
     API,
     DNS,
+    DNS_CACHE,
     PROXY,
 )
 from labtool.diagnosis.findings.model import Finding
@@ -28,6 +29,8 @@ from labtool.model.merge import ABSENT, by_name
 from labtool.model.plan.components import RunsAs
 from labtool.node_scripts.config_redaction import redact_file
 from labtool.provision.providers import join_names
+
+_KUBESPRAY_TAGS = {DNS: "coredns", DNS_CACHE: "nodelocaldns"}
 
 
 def workload_of(view: NodeView, name: str) -> str:
@@ -60,7 +63,7 @@ def create(_context: Context, view: NodeView, finding: Finding) -> Iterator[Item
     if view.topology.configures_cluster or content or kind == "serviceaccount":
         yield actions.CreateObject(view.name, name, content)
     elif view.layout.by_kubespray and add_on != PROXY:
-        raise kubespray.needs_run(name, "--tags", "coredns" if add_on == DNS else "network")
+        raise kubespray.needs_run(name, "--tags", _KUBESPRAY_TAGS.get(add_on, "network"))
     else:
         raise NoRepairError(
             f"its former version and settings are unknown, so restore {name} yourself"

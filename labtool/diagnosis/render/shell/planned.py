@@ -40,6 +40,11 @@ def _await_name(action: actions.AwaitName, view: NodeView) -> Commands:
 
 
 @commands.register
+def _await_url(action: actions.AwaitUrl, _view: NodeView) -> Commands:
+    return Commands([until(command(*_CURL, "-f", "-o", "/dev/null", action.url))])
+
+
+@commands.register
 def _require_endpoint(action: actions.RequireEndpoint, view: NodeView) -> Commands:
     request = _request(view.layout.kubelet_kubeconfig, action.url, "/livez")
     return Commands(checks=[f"({_KUBELETS_PROXY}; {request})"])
@@ -66,7 +71,7 @@ def _set_stored_server(action: actions.SetStoredServer, _view: NodeView) -> Comm
 
 @commands.register
 def _join(action: actions.JoinControlPlane, view: NodeView) -> Commands:
-    names = command(*(path.lstrip("/") for path in action.paths))
+    kube_vip = _kube_vip(action.kube_vip) if action.kube_vip else Commands()
     config, version = f"{BACKUP}/{_JOIN_FILE}", view.topology.versions.kubernetes
     port = action.config["controlPlane"]["localAPIEndpoint"]["bindPort"]
     discovery = action.config["discovery"]["bootstrapToken"] | {"token": _TOKEN}
@@ -76,7 +81,7 @@ def _join(action: actions.JoinControlPlane, view: NodeView) -> Commands:
         f"token=$(kubeadm token create --ttl=15m --kubeconfig={_ADMIN})",
         # A builtin keeps the token out of the process list.
         f'echo {before}"$token"{after} >{config}',
-        f"tar -ch -C {BACKUP} {_JOIN_FILE} -C / -- {names}",
+        f"tar -ch -C {BACKUP} {_JOIN_FILE} -C / -- {_relative(*action.sent)}",
     ]
     used = ["/etc/kubernetes/kubelet.conf"]
     used += [f"{action.etcd_data}/member"] if action.etcd_data else []
@@ -84,15 +89,18 @@ def _join(action: actions.JoinControlPlane, view: NodeView) -> Commands:
         *(f"{command('test', '!', '-e', path)}  # the host is blank" for path in used),
         f'[ "$(kubeadm version -o short)" = {command(version)} ]',
         f'[ "$(kubelet --version)" = {command(f"Kubernetes {version}")} ]',
+        *kube_vip.checks,
     ]
+    later = action.sent[len(action.paths) :]
     run = [
         "umask 077  # on the source, a directory may be all that protects a key",
         *([command("mkdir", "-p", *action.directories)] if action.directories else ()),
-        f"tar -C {BACKUP} -xmf {RECEIVED} {_JOIN_FILE}",
-        f"tar -C / -xmf {RECEIVED} -- {names}; rm {RECEIVED}",
+        f"tar -C {BACKUP} -xmf {RECEIVED} -- {_relative(_JOIN_FILE, *later)}",
+        f"tar -C / -xmf {RECEIVED} -- {_relative(*action.paths)}; rm {RECEIVED}",
         f"umask 022; systemctl enable kubelet; kubeadm join --config {config} </dev/null",
         f"rm {config}",
         until(_request(_ADMIN, f"https://{host_port(view.node.address, port)}", "/readyz")),
+        *kube_vip.run,
     ]
     delete = command("delete", "node", "--ignore-not-found", "--", view.name)
     undo = [
@@ -103,10 +111,25 @@ def _join(action: actions.JoinControlPlane, view: NodeView) -> Commands:
     ]
     # On a blank host, only a failed attempt can have left files in these directories.
     received = "/etc/kubernetes/", f"{view.certificates_dir}/"
-    own = command(*(path.lstrip("/") for path in action.paths if not path.startswith(received)))
+    own = _relative(*(path for path in action.paths if not path.startswith(received)))
     save = f"tar -C / --ignore-failed-read -T /dev/null -cf {BACKUP}/earlier.tar -- {own}"
     saves = [f"{save} 2>/dev/null"]
     return Commands(run, checks, saves=saves, undo=undo, source=(action.source, source))
+
+
+def _relative(*paths: str) -> str:
+    return command(*(path.lstrip("/") for path in paths))
+
+
+def _kube_vip(pod: actions.KubeVip) -> Commands:
+    """Return the commands that start kube-vip. A joined node has no super-admin.conf."""
+    exists = command("test", "-e", f"/sys/class/net/{pod.interface}")
+    copy = f"{BACKUP}{command(pod.path)}"
+    run = [
+        f"sed -i 's|/super-admin.conf|/admin.conf|' {copy}; cp {copy} {command(pod.path)}",
+        until("crictl ps -q --name kube-vip | grep -q ."),
+    ]
+    return Commands(run, [f"{exists}  # kube-vip's interface"] if pod.interface else [])
 
 
 def _leave_etcd(action: actions.JoinControlPlane, view: NodeView) -> list[str]:

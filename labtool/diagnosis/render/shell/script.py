@@ -149,7 +149,7 @@ def render(topology: Topology, logins: Logins, all_steps: Sequence[Step], *then:
 
 def on_node(topology: Topology, logins: Logins, node: str, *argv: str) -> str:
     """Return the command that runs another as root on a node."""
-    if topology.is_lab:
+    if not topology.has_inventory:
         return command("labtool", "shell", topology.name, node, "--", *argv)
     host = topology.node(node).machine
     login = logins.get(host, ("ssh", "--", host, "sudo"))

@@ -58,8 +58,9 @@ CALICO = PodNetwork(
             *("ippools", "ipreservations", "felixconfigurations"),
             *("bgpconfigurations", "bgppeers", "globalnetworkpolicies", "hostendpoints"),
         ),
-        defaults=r"(FelixConfiguration/default|IPPool/default-ipv[46]-ippool|.*-auto-hep)/.*"
-        r"|BGPConfiguration/default/(logSeverityScreen|serviceLoadBalancerAggregation)",
+        defaults=r"(FelixConfiguration/default|IPPool/default-[\w-]*pool[\w-]*|.*-auto-hep)/.*"
+        r"|BGPConfiguration/default/((logSeverityScreen|serviceLoadBalancerAggregation)=.*"
+        r"|asNumber=64512|listenPort=179|nodeToNodeMeshEnabled=true|\w+=\[\])",
         address="projectcalico.org/IPv4Address",
         address_setting="IP_AUTODETECTION_METHOD",
         kubeconfig=_KUBECONFIG,

@@ -67,7 +67,7 @@ class Datastore:
     Attributes:
         api_version: the API version of its custom resources.
         plurals: the custom resources that configure it.
-        defaults: a regular expression for the `kind/name/field` of its default settings.
+        defaults: a regular expression for the `kind/name/field=JSON` of its default settings.
         address: the Node annotation with the IPv4 address that it has detected.
         address_setting: the setting that selects this address.
         kubeconfig: the file with which its CNI binary authenticates.

@@ -15,9 +15,16 @@ TOPOLOGY = SimpleNamespace(domain="", pod_cidr="", endpoint="", cni=CALICO)
 
 @pytest.mark.parametrize(
     ("manager", "second", "is_manual"),
-    [("kubectl-replace", 1, False), ("kubectl-replace", 90, True), ("kubectl-edit", 1, True)],
+    [
+        ("kubectl-replace", 1, False),
+        ("kubectl-replace", 90, True),
+        ("kubectl-edit", 1, True),
+        ("kubectl-client-side-apply", 1, False),
+        ("kubectl-client-side-apply", 9, True),
+        ("cluster-proportional-autoscaler", 90, False),
+    ],
 )
-def test_replacement_during_kubeadm_init_is_not_a_manual_change(manager, second, is_manual):
+def test_installation_is_not_a_manual_change(manager, second, is_manual):
     entry = {"manager": manager, "time": second, "fieldsV1": {"f:data": {"f:key": {}}}}
     obj = {"metadata": {"creationTimestamp": 0, "managedFields": [entry]}, "data": {"key": "new"}}
     assert bool(kubeadm_facts._edits(API, TOPOLOGY, obj)["fields"]) is is_manual

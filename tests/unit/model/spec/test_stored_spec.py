@@ -31,4 +31,5 @@ def test_stored_spec_has_every_setting_of_lab_yaml(values):
 def test_discovered_cluster_stores_no_settings_of_a_lab():
     file = ROOT / "tests/released/0.6/observation-inventory.json.xz"
     released = json.loads(lzma.decompress(file.read_bytes()))["topology"]["spec"]
-    assert StoredSpec.from_dict(released).as_dict() == released | {"has_dns_cache": False}
+    added = {"has_dns_cache": False, "dns_cache_addresses": [], "blank_hosts": []}
+    assert StoredSpec.from_dict(released).as_dict() == released | added

@@ -91,6 +91,7 @@ def test_endpoint_is_tested_from_every_node_before_it_is_stored(cluster):
     *_, objects, master, worker = plan(cluster, endpoint.change, ENDPOINT).stages
     tests, _, _ = objects.script.partition("controlPlaneEndpoint")
     assert tests.count(f"--server=https://{ENDPOINT}") >= 2
+    assert ":10256/" in objects.script.partition("rollout restart")[2]
     assert (master.title, worker.title) == (f"Change {MASTER}", f"Change {WORKER}")
     assert "scheduler.conf" not in master.script
     assert "systemctl restart kubelet" in worker.script
@@ -198,8 +199,7 @@ def test_member_is_removed_only_if_it_is_down_and_the_rest_work(serving, running
         (["add-name", "$(id)"], "neither a DNS name nor an IP address"),
         (["set-endpoint", "a.test"], "write HOST:PORT"),
         (["set-endpoint", "a.test:70000"], "write HOST:PORT"),
-        (["set-endpoint", "[fd00::1]:6443"], "needs --inventory"),
-        (["add-nodes"], "labtool node add"),
+        (["remove-node", "copy", "m2", "m3"], "takes one node"),
     ],
 )
 def test_wrong_argument_is_rejected_before_any_connection(capsys, arguments, error):

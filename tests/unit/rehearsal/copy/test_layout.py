@@ -8,6 +8,7 @@ from hypothesis import strategies as st
 
 from labtool.errors import LabtoolError, UsageError
 from labtool.model.spec.topology_name import NODES_MAX
+from labtool.rehearsal.copy import layout
 from labtool.rehearsal.copy.translation import Translation
 from tests.helpers.copies import (
     KUBELET_CONFIG,
@@ -171,3 +172,17 @@ def test_translation_replaces_each_whole_word_once(pairs, words, separator):
     text, expected = separator.join(words), separator.join(pairs.get(w, w) for w in words)
     assert Translation(pairs)(text) == expected
     assert Translation(pairs).data({"key": [text]}) == {"key": [expected]}
+
+
+@pytest.mark.parametrize(
+    ("hosts", "topology", "blank"),
+    [
+        (["cp-b.example.test", "192.0.2.9"], "3-master-1-worker", ("cp-b", "m3")),
+        (["cp-b"], "1-master-1-worker", ()),
+    ],
+)
+def test_copy_has_the_blank_hosts_that_fit_an_odd_control_plane(hosts, topology, blank):
+    original = recorded()
+    plan = layout.plan(original, "copy", original.topology.versions.kubernetes, (), hosts)
+    assert (plan.spec.topology, plan.blank) == (topology, blank)
+    assert plan.originals.keys() == {MASTER, WORKER}
