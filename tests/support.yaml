@@ -234,10 +234,16 @@ Diagnosis:
   "`--inventory` with Kubespray":
     feature: inventory-kubespray
     substitute: A kubeadm cluster that is rearranged into its layout
+  "`--inventory` with Kubespray's defaults":
+    feature: inventory-kubespray-defaults
+    substitute: The same, with Calico and NodeLocal DNSCache built from source. Only the worker, an emulated VM, uses IPVS
+  "`--inventory` with Cilium instead of kube-proxy":
+    feature: inventory-cilium
+    limits: One emulated VM
   "`--inventory` with Calico and sudo":
     feature: inventory-calico
     limits: Built from source; no operator, IP-in-IP or eBPF
-  Diagnosis with SSH labs, IPv6, Cilium or add-ons: {}
+  Diagnosis with SSH labs, IPv6 or add-ons: {}
 Trace, diagram, web UI:
   "`1-node` and `3-master` with Flannel; Chromium; `logs --export`":
     feature: ui

@@ -18,7 +18,7 @@ NAMES = ("node-local-dns", "nodelocaldns")
 _ADDRESS = r"[\da-fA-F.:]+"
 
 
-def addresses(daemon_set: Json, text: str) -> tuple[str, ...]:
+def addresses(daemon_set: Json, text: str = "") -> tuple[str, ...]:
     """Return the addresses on which it serves each node, from its flags or else its Corefile."""
     pod = daemon_set.get("spec", {}).get("template", {}).get("spec", {})
     if pod and not pod.get("hostNetwork"):  # the CNI plugin redirects queries to it

@@ -155,3 +155,24 @@ def _has_address_of(topology: Topology, node: Node, member: Member) -> bool:
         advertised_peer_urls(topology, node)
     )
     return bool(own & remote_endpoints(*member.peer_urls, *member.client_urls))
+
+
+def members_without_node(topology: Topology, cluster: Cluster) -> Iterator[Member]:
+    """Yield the members that are known to run on none of the nodes."""
+    servers = (topology.flags(node, API).get("etcd-servers", "") for node in topology.masters)
+    hosts_in_use = {host for host, _ in remote_endpoints(*servers)}
+    are_nodes_matched = all(node.name in cluster.by_node for node in topology.etcd_members)
+    for member in cluster.members:
+        if member in cluster.by_node.values():
+            continue
+        if any(host in hosts_in_use for host, _ in endpoints(*member.peer_urls, member.client)):
+            continue  # the inventory omits this external member
+        # Otherwise, it may run on a node that could not be queried.
+        if not member.name or topology.is_lab or are_nodes_matched:
+            yield member
+
+
+def former_node(topology: Topology, observation: Observation) -> str:
+    """Return the name of a member whose node is gone, or ""."""
+    members = members_without_node(topology, find(topology, observation).main)
+    return next((member.name for member in members if member.name), "")

@@ -76,10 +76,18 @@ def is_to_service(test: Json) -> bool:
     return bool(test.get("is_service", test["component"] == PROXY))
 
 
-def failed_tunnels(observation: Observation, node: str) -> Iterator[tuple[str, str]]:
+def _may_have_host_policy(topology: Topology, observation: Observation) -> bool:
+    objects = observation.api and observation.api.plugin_objects
+    if objects is None:
+        return bool(topology.cni.datastore)
+    return any(obj["kind"] in _HOST_POLICIES for obj in objects)
+
+
+def failed_tunnels(
+    topology: Topology, observation: Observation, node: str
+) -> Iterator[tuple[str, str]]:
     """Yield the address and node of each end of the tunnel that does not respond to a node."""
-    policies = (observation.api and observation.api.plugin_objects) or ()
-    if any(obj["kind"] in _HOST_POLICIES for obj in policies):  # one may drop the test connection
+    if _may_have_host_policy(topology, observation):  # it may drop only the test connection
         return
     tunnels = observation.nodes[node].tunnels
     for address in (address for address, error in tunnels.items() if error == _TIMED_OUT):
@@ -121,7 +129,7 @@ def _of_sender(topology: Topology, observation: Observation, sender: Node) -> _P
         yield sender.name, _of_pods(topology, FORWARD, 0, facts.pod_connection)
         port = address_of(topology, sender, API)[1]
         yield sender.name, _of_pods(topology, INPUT, port, facts.pod_connection)
-    for _, peer in failed_tunnels(observation, sender.name):
+    for _, peer in failed_tunnels(topology, observation, sender.name):
         yield from _overlay(topology, sender, topology.node(peer), "udp", is_inferred=False)
     pods = (observation.api or ApiFacts()).pods or ()
     to_service = (query for query in facts.queries if query["component"] == DNS)
@@ -133,7 +141,7 @@ def _of_sender(topology: Topology, observation: Observation, sender: Node) -> _P
         servers = {p["node"] for p in pods if p["name"].startswith(f"kube-system_{DNS}-")}
         for server in (node for node in topology.nodes if node.name in servers):
             yield server.name, _of_pods(topology, FORWARD, _DNS_PORT, query["error"], "udp")
-            if not facts.tunnels:
+            if not facts.tunnels or _may_have_host_policy(topology, observation):
                 yield from _overlay(topology, sender, server, "udp", is_inferred=True)
     # The pods of some CNI plugins are ready only if they can connect to each other.
     plugin = facts.components.get(topology.pod_network)

@@ -76,6 +76,7 @@ def _services(api: Api) -> Iterator[Json]:
             "external": [*spec.get("externalIPs", ()), *(b["ip"] for b in balancers if "ip" in b)],
             "ports": [port.get("name", "") for port in spec.get("ports", ())],
             "age": api.age(last_change(service)),
+            "lifetime": api.age(metadata["creationTimestamp"]),
             "on_all_nodes": not has_other_proxy and spec.get("internalTrafficPolicy") != "Local",
         }
 

@@ -194,8 +194,9 @@ def restarts_only_readers(proposal: Proposal, situation: Situation) -> Iterator[
             yield f"etcd on {effect.node} is running, so decide when it can restart"
         if effect.name == BALANCER:
             yield "labtool cannot tell whether all of HAProxy's configuration is ready to be loaded"
-        if len(restarts) == len(proposal.effects):
-            yield f"a restart of {effect.name} should repair this, so decide when that is safe"
+    if restarts and len(restarts) == len(proposal.effects):
+        names = " and then of ".join(dict.fromkeys(effect.name for effect in restarts))
+        yield f"a restart of {names} should repair this, so decide when that is safe"
 
 
 def stops_only_what_can_start(proposal: Proposal, situation: Situation) -> Iterator[str]:

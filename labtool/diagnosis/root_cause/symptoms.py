@@ -351,7 +351,7 @@ def _queries(
 
 def _tunnels(topology: Topology, node: Node, observation: Observation) -> Iterator[Symptom]:
     """Yield the nodes whose end of the pod network's tunnel exists, but does not respond."""
-    for address, peer in flows.failed_tunnels(observation, node.name):
+    for address, peer in flows.failed_tunnels(topology, observation, node.name):
         what = f"the pod network does not carry traffic between {node.name} and {peer}"
         ends = (Part(topology.pod_network, name) for name in (peer, node.name))
         symptom = _symptom(what, Kind.REFUSED, *ends, error=f"{address}: timed out")

@@ -3,13 +3,11 @@
 from __future__ import annotations
 
 import ipaddress
-import re
 from itertools import takewhile
 
+from labtool.diagnosis.facts import dns_cache
 from labtool.diagnosis.workloads.facts import Listing, ObjectFacts
 from labtool.model import Json
-
-_LOCAL_IP = re.compile(r"-localip[= ](\S+)")
 
 
 def is_cluster_first(pod: Json) -> bool:
@@ -20,26 +18,23 @@ def is_cluster_first(pod: Json) -> bool:
 
 def cache_addresses(facts: ObjectFacts) -> list[str]:
     """Return the addresses on which NodeLocal DNSCache listens, if the cluster has it."""
-
-    def addresses(daemon_set: Json) -> list[str]:
-        containers = daemon_set["spec"]["template"]["spec"]["containers"]
-        arguments = " ".join(argument for c in containers for argument in c.get("args", ()))
-        return [item for value in _LOCAL_IP.findall(arguments) for item in value.split(",")]
-
     return facts.scan(
         Listing("daemonsets", "kube-system"),
         "DNS cache addresses",
-        lambda stream: (address for item in stream for address in addresses(item)),
+        lambda stream: (address for item in stream for address in dns_cache.addresses(item)),
     )
 
 
 def usual_server(facts: ObjectFacts) -> str:
     """Return the name server that most pods use, without a request to any node."""
-    return str([*cache_addresses(facts), facts.lab["dns_address"]][0])
+    cached, service = cache_addresses(facts), str(facts.lab["dns_address"])
+    return cached[0] if cached and service not in cached else service
 
 
 def is_service(facts: ObjectFacts, server: str) -> bool:
     """Return whether a name server is a Service, so that the queries reach pods."""
+    if server in cache_addresses(facts):  # in iptables mode, the cache takes the Service's address
+        return False
     if server == facts.lab["dns_address"]:
         return True
     services = facts.items("services", "kube-system")

@@ -13,7 +13,7 @@ from collections.abc import Iterator, Sequence
 
 from cryptography.hazmat.primitives import serialization
 
-from labtool.console import summarize
+from labtool.console import shell_word, summarize
 from labtool.diagnosis.discovery.hosts import ClusterHost, url_hosts
 from labtool.diagnosis.facts import etcd_clusters
 from labtool.diagnosis.facts.manifests import mappings
@@ -68,6 +68,11 @@ def addition(cluster: Cluster, hosts: Sequence[ClusterHost]) -> Change:
         raise UsageError(
             "kubeadm cannot add a control-plane node to a cluster without a controlPlaneEndpoint",
             next_step=f"labtool plan set-endpoint {topology.selector} {endpoint}",
+        )
+    if member := etcd_clusters.former_node(topology, cluster.original.observation):
+        raise UsageError(
+            f"kubeadm cannot add a node while etcd has the member {member}, which is not a node",
+            next_step=f"labtool plan remove-node {topology.selector} {shell_word(member)}",
         )
     cluster.require_health()
     source = cluster.masters[0]

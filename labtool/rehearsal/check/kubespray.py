@@ -10,7 +10,7 @@ from labtool.diagnosis.facts.setup import SYSTEM
 from labtool.model.plan.node_layout import common_api, is_from_kubespray
 from labtool.rehearsal.check import add_ons, patches
 from labtool.rehearsal.check.edits import STORED
-from labtool.rehearsal.check.result import Finding, Gap, Outcomes
+from labtool.rehearsal.check.result import Finding, Gap, Outcomes, Severity
 from labtool.rehearsal.original import Original
 
 _INVENTORY = "Kubespray's inventory"
@@ -51,9 +51,18 @@ def adapted(original: Original, outcomes: Iterable[Finding | Gap]) -> Outcomes:
     for item in outcomes:
         if isinstance(item, Gap):
             yield item
+        elif item.id == "upgrade-drain-blocked" and item.object.startswith("pod/"):
+            yield _forced_drain(item)
         elif not _is_handled(original, item):
             yield replace(item, advice=_advice(item.advice))
     yield _GAP
+
+
+def _forced_drain(finding: Finding) -> Finding:
+    """Kubespray passes --force to `kubectl drain`, which then deletes pods without a controller."""
+    what = finding.what.replace("the drain will stop at", "Kubespray's drain will delete")
+    advice = "keep their manifests, because nothing creates them again"
+    return replace(finding, severity=Severity.WARNING, what=what, advice=advice)
 
 
 def _is_handled(original: Original, finding: Finding) -> bool:

@@ -30,7 +30,7 @@ def findings(topology: Topology, observation: Observation) -> Iterator[Finding]:
     yield from _network_policies(topology, api)
     yield from objects.findings(topology, observation, api.objects or [])
     if api.nodes:
-        yield from nodes.findings(topology, api.nodes)
+        yield from nodes.findings(topology, observation, api.nodes)
 
 
 def _unavailable_apis(topology: Topology, api: ApiFacts) -> Iterator[Finding]:

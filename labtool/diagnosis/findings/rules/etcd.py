@@ -13,7 +13,7 @@ from labtool.diagnosis.facts.etcd_clusters import Cluster, Clusters
 from labtool.diagnosis.facts.model import API, ETCD, EVERYTHING, Part
 from labtool.diagnosis.facts.observation import NodeFacts, Observation
 from labtool.diagnosis.findings.model import Finding, Weight
-from labtool.model.plan.etcd_urls import endpoints, remote_endpoints
+from labtool.model.plan.etcd_urls import endpoints
 from labtool.model.plan.topology import Topology
 from labtool.provision.providers import join_names
 
@@ -124,16 +124,7 @@ def _unlisted_nodes(
 
 
 def _members_without_node(topology: Topology, cluster: Cluster) -> Iterator[Finding]:
-    servers = (topology.flags(node, API).get("etcd-servers", "") for node in topology.masters)
-    hosts_in_use = {host for host, _ in remote_endpoints(*servers)}
-    are_nodes_matched = all(node.name in cluster.by_node for node in topology.etcd_members)
-    for member in cluster.members:
-        if member in cluster.by_node.values():
-            continue
-        if any(host in hosts_in_use for host, _ in endpoints(*member.peer_urls, member.client)):
-            continue  # the inventory omits this external member
-        if member.name and not (topology.is_lab or are_nodes_matched):
-            continue  # it may run on a node that could not be queried
+    for member in etcd_clusters.members_without_node(topology, cluster):
         yield Finding(
             "etcd-member-unknown",
             Weight.DEFECT,

@@ -6,9 +6,11 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from functools import partial
 
-from labtool.console import summarize
+from labtool.console import shell_word, summarize
 from labtool.diagnosis.commands import kubectl
+from labtool.diagnosis.facts import etcd_clusters
 from labtool.diagnosis.facts.model import API, KUBELET, SCHEDULER, Part
+from labtool.diagnosis.facts.observation import Observation, baseline_of
 from labtool.diagnosis.findings.model import Finding, Weight, about_object
 from labtool.diagnosis.workloads.names import is_condition_taint
 from labtool.model import Json
@@ -17,7 +19,9 @@ from labtool.model.plan.topology import Topology
 from labtool.model.spec import node_settings
 
 
-def findings(topology: Topology, nodes: dict[str, Json]) -> Iterator[Finding]:
+def findings(
+    topology: Topology, observation: Observation, nodes: dict[str, Json]
+) -> Iterator[Finding]:
     """Yield the Nodes that are missing, or differ from how they registered."""
     differences: list[Finding] = []
     for node in topology.cluster_nodes:
@@ -27,13 +31,22 @@ def findings(topology: Topology, nodes: dict[str, Json]) -> Iterator[Finding]:
         # Taints, and Nodes without a pod CIDR, are normal in a user's own cluster.
         yield replace(finding, is_note=topology.is_lab or is_notable)
     if blank := topology.spec.discovered.blank_hosts:
-        yield _blank_hosts(topology, blank)
+        yield _blank_hosts(topology, observation, blank)
 
 
-def _blank_hosts(topology: Topology, hosts: Sequence[str]) -> Finding:
-    what = f"the control-plane group has blank hosts, which have not joined: {summarize(hosts)}"
-    command = f"labtool plan add-nodes {topology.selector}"
-    return Finding("host-not-joined", Weight.DEFECT, what, (), "", command).as_warning()
+def _blank_hosts(topology: Topology, observation: Observation, hosts: Sequence[str]) -> Finding:
+    """Return a warning, which is urgent if the control plane seems to have lost one of them."""
+    what = (
+        f"the control-plane group has blank hosts, which are not in the cluster: {summarize(hosts)}"
+    )
+    baseline = baseline_of(observation)
+    was_joined = baseline and any(node.machine in hosts for node in baseline.topology.masters)
+    plan = f"add-nodes {topology.selector}"
+    if member := etcd_clusters.former_node(topology, observation):
+        plan = f"remove-node {topology.selector} {shell_word(member)}"
+    warning = Finding("host-not-joined", Weight.DEFECT, what, (), "", f"labtool plan {plan}")
+    is_lost = bool(was_joined) or len(topology.masters) % 2 == 0
+    return replace(warning.as_warning(), is_imminent=is_lost)
 
 
 def _registration(topology: Topology, node: Node, registered: Json | None) -> Iterator[Finding]:
@@ -45,9 +58,7 @@ def _registration(topology: Topology, node: Node, registered: Json | None) -> It
             terms = (f"nodes {name} not found",)
             yield differs("node-unregistered", what=what, parts=[kubelet], terms=terms)
         return
-    # Calico and Cilium can assign addresses without it.
-    needs_cidr = topology.is_lab or not topology.cni.has_own_state
-    if not registered["pod_cidrs"] and topology.pod_network and needs_cidr:
+    if not registered["pod_cidrs"] and topology.pod_network:
         yield differs(
             "node-pod-cidr-missing",
             what=f"Node {name} has no pod CIDR",

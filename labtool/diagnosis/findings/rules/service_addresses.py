@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 
 from labtool.diagnosis import commands
 from labtool.diagnosis.facts import dns_cache
@@ -48,17 +49,18 @@ def _of_kubelets(kubelets: Sequence[NodeView], services: Json, actual: str) -> I
 def _of_caches(kubelets: Sequence[NodeView], facts: Json, actual: str) -> Iterator[Finding]:
     """Blame whichever changed last: the Service, or the address in the caches' Corefile."""
     topology, cache = kubelets[0].topology, facts.get("dns_cache")
-    queries = (query for view in kubelets for query in view.facts.queries)
-    if not cache or not any(q["error"] for q in queries if q["component"] == DNS_CACHE):
+    queries = (query for view in kubelets for query in view.facts.queries if query["error"])
+    failing = tuple(Part(DNS_CACHE, q["node"]) for q in queries if q["component"] == DNS_CACHE)
+    if not (cache and failing):
         return
     upstreams = dns_cache.upstreams(cache["corefile"], topology.domain)
     if not upstreams or facts["dns_services"].keys() & upstreams:
         return
     address, service = upstreams[0], facts["dns_services"][actual]
     clients = f"the nodes' DNS caches forward the cluster's names to {address}"
-    is_newer = any(s["address"] == actual and s["age"] < cache["age"] for s in facts["sample"])
+    is_newer = any(s["lifetime"] < cache["age"] for s in facts["sample"] if s["address"] == actual)
     if is_newer and is_within(address, topology.service_cidr):
-        yield _moved(topology, service, actual, address, clients, Part(DNS_CACHE))
+        yield replace(_moved(topology, service, actual, address, clients), parts=failing, down=True)
         return
     yield about_object(
         topology,
@@ -66,7 +68,8 @@ def _of_caches(kubelets: Sequence[NodeView], facts: Json, actual: str) -> Iterat
         "dns-cache-upstream",
         Weight.FAULT,
         f"{clients}, but the Service {service} has the address {actual}",
-        (Part(DNS_CACHE),),
+        failing,
+        down=True,
         age=cache["age"],
         field="data.Corefile",
         actual=address,
@@ -74,14 +77,12 @@ def _of_caches(kubelets: Sequence[NodeView], facts: Json, actual: str) -> Iterat
     )
 
 
-def _moved(
-    topology: Topology, service: str, actual: str, expected: str, clients: str, *parts: Part
-) -> Finding:
+def _moved(topology: Topology, service: str, actual: str, expected: str, clients: str) -> Finding:
     return Finding(
         "dns-service-address",
         Weight.FAULT,
         f"the Service {service} has the address {actual}, but {clients}",
-        (*parts, Part(DNS)),
+        (Part(DNS),),
         "",
         commands.kubectl(topology, "get services -n kube-system"),
         object=f"service/{service}",

@@ -7,6 +7,7 @@ from collections.abc import Iterator, Sequence
 from labtool.diagnosis import commands
 from labtool.diagnosis.facts.flows import is_to_service
 from labtool.diagnosis.facts.model import DNS, PROXY, Part
+from labtool.diagnosis.facts.observation import Instance
 from labtool.diagnosis.findings.model import Finding, Weight
 from labtool.diagnosis.findings.node_view import NodeView
 
@@ -17,7 +18,12 @@ def findings(views: Sequence[NodeView]) -> Iterator[Finding]:
     if not tests or any(test["component"] == PROXY or not test["error"] for test in tests):
         return
     topology, api = views[0].topology, views[0].observation.api
-    if not api or api.error:
+    if not api or api.error or any(map(_reaches_dns_service, views)):
+        return
+    senders = [view for view in views if any(map(is_to_service, view.facts.connections))]
+    ready = {pod["name"].replace("_", "/") for pod in api.pods or () if pod["ready"]}
+    plugins = (view.facts.components.get(topology.pod_network, Instance()) for view in senders)
+    if not all(plugin.pod in ready for plugin in plugins):
         return
     yield Finding(
         "service-proxy-missing",
@@ -29,3 +35,10 @@ def findings(views: Sequence[NodeView]) -> Iterator[Finding]:
         commands.kubectl(topology, "get daemonsets -n kube-system"),
         details=(f"The DaemonSet {PROXY} is missing, or its node selector matches no node.",),
     )
+
+
+def _reaches_dns_service(view: NodeView) -> bool:
+    """Return whether the DNS Service sent any response, and not a cache that has its address."""
+    cached = view.topology.spec.discovered.dns_cache_addresses
+    queries = (q for q in view.facts.queries if q["component"] == DNS and q["host"] not in cached)
+    return any(not query["error"] or query["error"].isupper() for query in queries)

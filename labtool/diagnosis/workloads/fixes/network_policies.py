@@ -27,6 +27,7 @@ def dns(facts: ObjectFacts, policy: Json, direction: str, server: str) -> Fix | 
     """Allow the pods of an egress policy to query their name server."""
     services = facts.items("services", "kube-system")
     is_service = any(service["spec"].get("clusterIP") == server for service in services)
+    is_service &= resolvers.is_service(facts, server)
     peer: Json = {"ipBlock": {"cidr": str(ipaddress.ip_network(server))}}
     advice = f"allow port 53, UDP and TCP, to {server}"
     if is_service or direction != "Egress":

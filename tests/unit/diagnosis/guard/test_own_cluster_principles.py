@@ -102,3 +102,8 @@ def test_plain_accident_needs_no_baseline(change, refusal):
 def test_wrong_certificate_keeps_its_commands(name):
     recording = Recording.load(DIRECTORY / f"kubeadm-{name}{SUFFIX}")
     assert recording.diagnoses()["status"].causes[0].repair.script
+
+
+def test_decision_names_every_restart_that_the_repair_needs():
+    proposal = Proposal([restart("containerd"), restart("calico-node")])
+    assert "of containerd and then of calico-node should" in guard.objection(proposal, OWN)

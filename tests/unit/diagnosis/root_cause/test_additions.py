@@ -143,7 +143,7 @@ def test_tunnel_fails_only_if_no_rule_may_have_dropped_its_test(rule, may_drop_t
     for facts in recording.observation["nodes"].values():
         facts["firewall"] = [{"rule": f"iptables {rule}", "packets": 7}]
     observation = Observation.from_dict(recording.observation)
-    assert any(failed_tunnels(observation, "m1")) != may_drop_test
+    assert any(failed_tunnels(recording.cluster(), observation, "m1")) != may_drop_test
 
 
 @pytest.mark.parametrize(("accepted", "is_cause"), [("172.16.0.0/12", False), ("10.0.0.0/8", True)])

@@ -501,3 +501,24 @@ def test_status_advises_waiting_only_while_clients_reconnect_to_a_repaired_api(n
     )
     assert status(recording).causes
     assert not status(recording).notes
+
+
+def test_blank_host_is_no_fault_of_a_cluster_that_is_about_to_grow():
+    recording = load("healthy/hardened-audit")
+    recording.topology["spec"]["blank_hosts"] = ["cp2"]
+    diagnosis = status(recording)
+    assert not diagnosis.causes
+    assert [(note.urgent, note.command.split()[2]) for note in diagnosis.notes] == [
+        (False, "add-nodes")
+    ]
+
+
+def test_blank_host_whose_etcd_member_remains_must_be_removed_first():
+    recording = load("kubeadm-lease-webhook-hangs")
+    topology, observation = recording.topology, recording.observation
+    topology["nodes"] = [node for node in topology["nodes"] if node["name"] != "m3"]
+    topology["spec"]["blank_hosts"] = ["m3"]
+    del observation["nodes"]["m3"], observation["states"]["m3"], observation["api"]["nodes"]["m3"]
+    (note,) = (note for note in status(recording).notes if note.id == "host-not-joined")
+    assert note.urgent
+    assert re.fullmatch("labtool plan remove-node .* m3", note.command)

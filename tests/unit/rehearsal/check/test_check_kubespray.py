@@ -122,3 +122,14 @@ def test_missing_kube_proxy_is_reported_as_an_installation():
     (finding,) = add_ons._absent(Place("", "", ""), "kube-proxy")
     assert finding.what.startswith("kubeadm upgrade will install kube-proxy")
     assert finding.snippet == "proxy:\n  disabled: true\n"
+
+
+def test_pod_without_a_controller_is_deleted_instead_of_blocking_the_drain(cluster, run):
+    running = {"spec": {"nodeName": MASTER}, "status": {"phase": "Running"}}
+    cluster.add("pods", "debug", "default", metadata={"ownerReferences": []}, **running)
+    assert len(run(by_kubespray=False).blockers) == 1
+    result = run()
+    assert not result.blockers
+    assert [f.what for f in result.findings] == [
+        "Kubespray's drain will delete pods without a controller: default/debug"
+    ]
