@@ -330,9 +330,11 @@ def _queries(
     expected = {""}
     if any(only_pods for *_, only_pods in api.policies or ()):
         expected.add("timed out")  # a NetworkPolicy keeps the nodes from CoreDNS
-    queries = observation.nodes[node.name].queries
+    facts = observation.nodes[node.name]
+    # Without a Service proxy, a query leaves the node, and a router may answer it.
+    reaches_services = not any(t["error"] for t in facts.connections if flows.is_to_service(t))
     # A cache's query comes last, and tests the cache only if the Service responds.
-    for query in [query for query in queries if query["error"]][:1]:
+    for query in [query for query in facts.queries if query["error"]][:1]:
         if query["error"] in expected:
             continue
         what = f"{node.name} cannot resolve {query['name']}"
@@ -341,7 +343,7 @@ def _queries(
         if query["component"] == DNS_CACHE:
             what = f"the DNS cache on {what}, which the DNS Service resolves"
             symptom = _symptom(what, Kind.REFUSED, Part(DNS_CACHE, node.name), error=error)
-        elif query["error"].isupper():  # a DNS response code, so the path works
+        elif query["error"].isupper() and reaches_services:  # a DNS response code
             symptom = _symptom(what, Kind.REJECTED, Part(DNS), error=error)
         else:
             kind = error_kind(query["error"], Kind.REFUSED)

@@ -15,6 +15,8 @@ pytestmark = [
 REMOVE_KUBE_PROXY = """
 kubectl -n kube-system delete daemonset/kube-proxy configmap/kube-proxy --cascade=foreground
 nft delete table ip kube-proxy
+# Some networks answer any request that leaves the lab.
+ip route add 10.96.0.0/12 via $(hostname -i | cut -d. -f1-3).250
 """
 REPLACE_KUBE_PROXY = """
 kubectl -n kube-system patch configmap cilium-config \

@@ -38,7 +38,7 @@ def findings(views: Sequence[NodeView]) -> Iterator[Finding]:
 
 
 def _reaches_dns_service(view: NodeView) -> bool:
-    """Return whether the DNS Service sent any response, and not a cache that has its address."""
+    """Return whether CoreDNS responded, and not a cache or a router that intercepts queries."""
     cached = view.topology.spec.discovered.dns_cache_addresses
     queries = (q for q in view.facts.queries if q["component"] == DNS and q["host"] not in cached)
-    return any(not query["error"] or query["error"].isupper() for query in queries)
+    return any(query["error"] in {"", "SERVFAIL"} for query in queries)

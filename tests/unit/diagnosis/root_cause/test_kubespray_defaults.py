@@ -73,7 +73,12 @@ def test_tunnel_fails_only_if_no_policy_of_calico_may_have_dropped_its_test(obje
 
 @pytest.mark.parametrize(
     ("dns_error", "is_plugin_ready", "is_missing"),
-    [("timed out", True, True), ("", True, False), ("timed out", False, False)],
+    [
+        ("timed out", True, True),
+        ("NXDOMAIN", True, True),
+        ("", True, False),
+        ("timed out", False, False),
+    ],
 )
 def test_service_proxy_is_missing_only_if_a_ready_plugin_serves_no_service(
     dns_error, is_plugin_ready, is_missing
