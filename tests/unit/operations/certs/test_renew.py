@@ -11,6 +11,7 @@ from unittest import mock
 import pytest
 from cryptography import x509
 
+from labtool.clients.etcd import alarms, quorum
 from labtool.clients.kube import readiness, restart_workloads
 from labtool.console import Console
 from labtool.errors import LabtoolError, UsageError
@@ -80,6 +81,8 @@ def fake_lab(planned: Topology, store: Store, monkeypatch: pytest.MonkeyPatch) -
     fake = FakeLab(planned)
     assert store.directory.exists()
     monkeypatch.setattr(keys, "collect", lambda *_: None)
+    monkeypatch.setattr(alarms, "active_alarms", lambda _: ())
+    monkeypatch.setattr(quorum, "reject_if_lost", lambda _: None)
     monkeypatch.setattr(renew, "install_on_node", fake.install)
     monkeypatch.setattr(
         renew, "wait_for_kubelet_connection", lambda _, node: fake.recorder(f"reach {node.name}")()
