@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import hashlib
 import ipaddress
+import itertools
 import posixpath
 import re
 from collections.abc import Iterator, Sequence
@@ -79,6 +80,7 @@ def addition(cluster: Cluster, hosts: Sequence[ClusterHost]) -> Change:
     _require_recorded_settings(source, setup.nodes[source.name])
     _require_recorded_volumes(source, setup.nodes[source.name])
     _require_no_own_address(source, setup.nodes[source.name])
+    _require_no_virtual_address(source, hosts)
     nodes = [_new_node(host, source) for host in hosts]
     names = [*(node.name for node in topology.nodes), *(node.name for node in nodes)]
     if repeated := [node.name for node in nodes if names.count(node.name) > 1]:
@@ -178,6 +180,16 @@ def _require_no_own_address(source: NodeView, own: NodeSetup) -> None:
         if re.search(rf"\b{re.escape(source.node.address)}\b", text):
             raise NoRepairError(
                 f"{place} has the address of {source.name}, which a new node would use too"
+            )
+
+
+def _require_no_virtual_address(source: NodeView, hosts: Sequence[ClusterHost]) -> None:
+    """Refuse if a host would try to join itself. `kubeadm reset` leaves kube-vip's address."""
+    for instance, host in itertools.product(kube_vip.candidates(source), hosts):
+        if instance.address in host.facts["addresses"]:
+            raise UsageError(
+                f"the blank host {host.name} still has the virtual IP {instance.address}",
+                next_step=f"on {host.name}: sudo ip address flush to {instance.address}",
             )
 
 

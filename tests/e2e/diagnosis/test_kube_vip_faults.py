@@ -120,7 +120,8 @@ def test_planned_renewal_restarts_kube_vip(lab, operator):
 
 def test_replaced_node_gets_kube_vip_and_can_take_the_address(lab, operator):
     lab.script("m1", FAULTS["kubeconfig-of-init"][1])  # only m1 has that file
-    lab.script("m3", LOSE_DISK)
+    address = lab.topology["virtual_address"]
+    lab.script("m3", f"{LOSE_DISK}; ip address flush to {address}")
     for plan in ("plan remove-node m3 --json", "plan add-nodes --json"):
         printed = until(lambda: operator.run(plan).out, 180, f"there is a {plan}")  # noqa: B023
         for stage in json.loads(printed)["stages"]:
@@ -129,8 +130,7 @@ def test_replaced_node_gets_kube_vip_and_can_take_the_address(lab, operator):
 
     for node in ("m1", "m2"):
         lab.script(node, f"mv {MANIFEST} /root")
-    show = f"ip address show to {lab.topology['virtual_address']}"
-    until(lambda: lab.script("m3", show), 90, "m3 has the address")
+    until(lambda: lab.script("m3", f"ip address show to {address}"), 90, "m3 has the address")
 
 
 def test_status_names_the_kubeconfig_that_init_needs(labs, tmp_path):

@@ -84,10 +84,11 @@ class Site:
         return result.err
 
     def stages(self, plan, *arguments):
-        result = self.operator.run(f"plan {plan}", *arguments, "--json")
-        assert result.code == 0, result
-        assert SECRET not in result.out
-        return result.data["stages"]
+        """Wait for a plan. The kubernetes Service lists a removed API server for a while."""
+        options = *arguments, "--json"
+        text = until(lambda: self.operator.run(f"plan {plan}", *options).out, 180, f"plan {plan}")
+        assert SECRET not in text
+        return json.loads(text)["stages"]
 
     def apply(self, plan, *arguments):
         """Paste a plan while a client writes. Return its messages, and print the longest outage."""

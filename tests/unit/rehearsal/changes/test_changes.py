@@ -1,5 +1,6 @@
 """The planned changes of a recorded cluster, and what keeps labtool from printing one."""
 
+import json
 import subprocess
 
 import pytest
@@ -206,3 +207,29 @@ def test_wrong_argument_is_rejected_before_any_connection(capsys, arguments, err
     with pytest.raises(SystemExit, match="2"):
         cli.main(["plan", *arguments])
     assert error in capsys.readouterr().err
+
+
+@pytest.fixture
+def kube_vip(cluster):
+    """The manifest of a kube-vip that serves the address 192.0.2.5."""
+    path = "/etc/kubernetes/manifests/kube-vip.yaml"
+    settings = {"address": "192.0.2.5", "vip_arp": "true", "cp_enable": "true"}
+    env = [{"name": name, "value": value} for name, value in settings.items()]
+    container = {"name": "kube-vip", "image": "kube-vip", "env": env}
+    pod = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "kube-vip"}}
+    file = {"text": json.dumps(pod | {"spec": {"containers": [container]}})}
+    cluster.facts[MASTER]["files"][path] = cluster.facts[MASTER]["files"][SCHEDULER] | file
+    cluster.document["topology"]["spec"]["layouts"][MASTER]["kube_vip"] = path
+    return path
+
+
+def test_new_node_starts_kube_vip_after_it_has_joined(cluster, kube_vip):
+    (stage,) = plan(cluster, nodes.addition, [blank_host(cluster)]).stages
+    assert f"cp $backup{kube_vip} {kube_vip}" in stage.script.partition("kubeadm join")[2]
+
+
+@pytest.mark.usefixtures("kube_vip")
+def test_host_that_kept_the_virtual_ip_does_not_join(cluster):
+    host = blank_host(cluster)
+    host.facts["addresses"].append("192.0.2.5")
+    assert "still has the virtual IP" in refusal(cluster, nodes.addition, [host])
