@@ -5,6 +5,7 @@ A run removes no backup with another CLUSTER, such as one from before etcd lost 
 
 from __future__ import annotations
 
+import errno
 import os
 import re
 from collections.abc import Iterator
@@ -77,12 +78,21 @@ def adding(directory: Path, entry: Entry) -> Iterator[Path]:
     final = directory / entry.name
     if final.exists():
         raise LabtoolError(f"{final} already exists", next_step="check this computer's clock")
-    with scratch.directory(parent=directory) as staging:
-        file = staging / entry.name
-        file.touch(0o600)
-        yield file
-        _sync(file)
-        file.rename(final)
+    try:
+        with scratch.directory(parent=directory) as staging:
+            file = staging / entry.name
+            file.touch(0o600)
+            yield file
+            _sync(file)
+            file.rename(final)
+    except OSError as error:
+        if error.errno not in {errno.ENOSPC, errno.EDQUOT}:
+            raise
+        raise LabtoolError(
+            f"cannot store the backup: no space left in {directory}",
+            cause="the earlier backups are unchanged, as none is removed before a good one",
+            next_step="free space on that file system, and run the command again",
+        ) from error
     _sync(directory)
 
 

@@ -32,7 +32,7 @@ from labtool.diagnosis.plans.actions import Action
 from labtool.diagnosis.plans.model import NoRepairError
 from labtool.diagnosis.plans.planners import credentials
 from labtool.diagnosis.workloads.link import is_true
-from labtool.errors import UsageError
+from labtool.errors import LabtoolError, UsageError
 from labtool.model import Json
 from labtool.model.plan.components import CONTROL_PLANE, Role
 from labtool.model.plan.node import API_PORT, ETCD_DATA, Node
@@ -287,6 +287,13 @@ def removal(cluster: Cluster, name: str) -> Change:
             next_step=f"choose one of {summarize(masters)}",
         )
     if registered and is_true(registered, "Ready"):
+        if name not in cluster.views:
+            raise LabtoolError(
+                f"{name} is Ready for Kubernetes, although labtool cannot reach it",
+                cause="a Node becomes NotReady about a minute after it fails",
+                next_step="if it has just failed, wait and then run: "
+                f"labtool plan remove-node {topology.selector} {shell_word(name)}",
+            )
         raise NoRepairError(f"{name} is Ready, so drain it and run kubeadm reset on it instead")
     working = [v for v in cluster.masters if v.name != name and is_healthy(v.facts, API)]
     if not working:

@@ -8,9 +8,11 @@ etcd.db.age        the snapshot
 
 from __future__ import annotations
 
+import errno
 import io
 import json
 import math
+import os
 import re
 import tarfile
 from collections.abc import Iterator, Mapping, Sequence
@@ -167,10 +169,11 @@ class Archive:
                     next_step="pass the private key for one of these public keys: "
                     f"tar -xOf {shell_word(str(self.file))} {_RECIPIENTS}",
                 ) from error
+            next_step = "the backup is damaged, so copy it again, or use an earlier one"
+            if os.strerror(errno.ENOSPC) in str(error):
+                next_step = "set TMPDIR to a directory with more free space"
             raise LabtoolError(
-                f"cannot decrypt {escaped(part)} in {self.file}: {error}",
-                next_step="if the backup is damaged, copy it again, or use an earlier one; "
-                "if the disk is full, set TMPDIR to another directory",
+                f"cannot decrypt {escaped(part)} in {self.file}: {error}", next_step=next_step
             ) from error
 
     def encryption_keys(self) -> Iterator[encryption.Key]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import json
 import math
 import re
@@ -126,6 +127,8 @@ def measure(file: Path, source: str) -> Contents:
         # In the bucket `key`, an entry's key is a revision, and its value contains the etcd key.
         for entry in buckets.pop(b"key"):  # the newest revision comes first
             revision = revision or int.from_bytes(entry.key[:8])
+            if _is_bump(entry):
+                continue
             key = _key(database, entry)
             size = bbolt.LEAF.size + len(entry.key) + entry.length
             resource = resource_type(key)
@@ -163,7 +166,7 @@ def latest_values(
 ) -> Iterator[tuple[bytes, bytes]]:
     """Yield each etcd key that exists, with its current value or the first 32 kB of that."""
     seen = set()
-    for entry in database.buckets()[b"key"]:
+    for entry in itertools.filterfalse(_is_bump, database.buckets()[b"key"]):
         revision = database.read(entry.offset, entry.length, whole=whole)
         start, end = _key_span(revision)
         key = revision[start:end]
@@ -175,6 +178,11 @@ def latest_values(
             yield key, revision[header.end() : header.end() + _varint(header[1])]
         else:
             yield key, b""
+
+
+def _is_bump(entry: bbolt.Entry) -> bool:
+    """Return whether `etcdutl snapshot restore --bump-revision` wrote this empty revision."""
+    return not entry.length
 
 
 def _key(database: bbolt.Database, entry: bbolt.Entry) -> bytes:

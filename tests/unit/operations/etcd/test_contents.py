@@ -80,3 +80,8 @@ def test_page_that_refers_to_itself_is_rejected(measure):
 )
 def test_resource_type_omits_namespaces_and_names(key, resource):
     assert contents.resource_type(key) == resource
+
+
+def test_empty_revision_of_a_restored_cluster_is_no_damage(measure):
+    page = leaf([(bytes(17), b"\n\x10/registry/pods/a"), (b"\1" * 17, b"")])
+    assert measure(database([], page)).objects == {"pods": 1}

@@ -233,3 +233,8 @@ def test_host_that_kept_the_virtual_ip_does_not_join(cluster):
     host = blank_host(cluster)
     host.facts["addresses"].append("192.0.2.5")
     assert "still has the virtual IP" in refusal(cluster, nodes.addition, [host])
+
+
+def test_node_that_has_just_failed_is_not_to_be_drained(cluster):
+    del cluster.facts[MASTER]
+    assert "if it has just failed, wait" in refusal(cluster, nodes.removal, MASTER)
