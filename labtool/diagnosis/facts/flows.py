@@ -77,7 +77,7 @@ def is_to_service(test: Json) -> bool:
 
 
 def _may_have_host_policy(topology: Topology, observation: Observation) -> bool:
-    objects = observation.api and observation.api.plugin_objects
+    objects = (observation.api or ApiFacts()).plugin_objects
     if objects is None:
         return bool(topology.cni.datastore)
     return any(obj["kind"] in _HOST_POLICIES for obj in objects)

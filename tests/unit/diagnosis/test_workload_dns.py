@@ -39,7 +39,7 @@ class Cluster:
     def __init__(self):
         dns_pod = pod("coredns", "kube-system")
         dns_pod["metadata"]["labels"] = {"k8s-app": "kube-dns"}
-        template = {"spec": {"containers": [{"args": ["-localip", CACHE]}]}}
+        template = {"spec": {"hostNetwork": True, "containers": [{"args": ["-localip", CACHE]}]}}
         self.objects = {
             "pods": [dns_pod],
             "services": [make("Service", "coredns", "kube-system", clusterIP=SERVICE)],
