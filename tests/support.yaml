@@ -236,7 +236,7 @@ Diagnosis:
     substitute: A kubeadm cluster that is rearranged into its layout
   "`--inventory` with Kubespray's defaults":
     feature: inventory-kubespray-defaults
-    substitute: The same, with Calico and NodeLocal DNSCache built from source. Only the worker, an emulated VM, uses IPVS
+    substitute: The same, with images built from source, and IPVS only on an emulated worker
   "`--inventory` with Cilium instead of kube-proxy":
     feature: inventory-cilium
     limits: One emulated VM
