@@ -217,7 +217,6 @@ def test_dead_node_is_replaced(site):
 
     site.apply("remove-node", "m3")
     docker_cli("start", site.lab.machine("m3"))
-    site.wait_until_healthy()
     site.apply("add-nodes")
 
     site.assert_three_members()
