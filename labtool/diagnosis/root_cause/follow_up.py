@@ -35,7 +35,8 @@ def plan(topology: Topology, survey: Observation, known: Collection[str] = ()) -
             # Its log shows whether a running component that is unhealthy is only starting.
             if any(map(is_unhealthy, facts.components.values())):
                 suspects.add(name)
-            if timed_out((facts.etcd or {}).get("error")):
+            # A tunnel's timeout is a symptom only once the CNI plugin's policies have been read.
+            if any(map(timed_out, [(facts.etcd or {}).get("error"), *facts.tunnels.values()])):
                 senders.add(name)
     suspects.intersection_update(survey.nodes)
     senders.intersection_update(survey.nodes)

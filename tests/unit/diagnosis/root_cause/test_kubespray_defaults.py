@@ -5,6 +5,8 @@ from pathlib import Path
 import pytest
 
 from labtool.diagnosis.facts import dns_cache
+from labtool.diagnosis.facts.observation import Observation
+from labtool.diagnosis.root_cause import follow_up
 from labtool.diagnosis.root_cause.model import Diagnosis
 from tests.helpers.own_clusters import status
 from tests.helpers.recordings import SUFFIX, Recording
@@ -103,3 +105,12 @@ def test_service_proxy_is_missing_only_if_a_ready_plugin_serves_no_service(
 )
 def test_cache_has_addresses_only_in_the_network_of_its_node(pod, corefile, expected):
     assert len(dns_cache.addresses({"spec": {"template": {"spec": pod}}}, corefile)) == expected
+
+
+def test_tunnel_that_times_out_is_observed_again_to_read_the_policies():
+    recording = load("healthy")
+    recording.observation["api"]["plugin_objects"] = None
+    facts = recording.observation["nodes"]["w1"]
+    facts["tunnels"] = dict.fromkeys(facts["tunnels"], "timed out")
+    plan = follow_up.plan(recording.cluster(), Observation.from_dict(recording.observation))
+    assert plan.senders == {"w1"}
