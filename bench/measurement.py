@@ -15,6 +15,7 @@ from dataclasses import dataclass
 import usage
 
 from labtool.model.state import lab
+lazy from labtool.rehearsal.upgrade.availability import Availability
 
 _STEP = re.compile(r" [✓✗] (.+?)  ([\d.]+) s$", re.MULTILINE)
 _MIN_CPU_SECONDS = 0.3
@@ -26,12 +27,14 @@ class Measurement:
 
     Attributes:
         programs: the CPU time of labtool with its children, and of each program that still runs.
+        requests: what a client saw, if the API should stay available.
     """
 
     wall: float
     host_cpu: float
     programs: dict[str, float]
     stderr: str
+    requests: Availability | None = None
 
     def profile(self) -> str:
         """Describe the duration of each step, and the CPU time of each program."""
@@ -63,11 +66,11 @@ def temporary_lab(name: str) -> Iterator[None]:
             labtool("delete", name, "--yes")
 
 
-def measure(action: Callable[[], str]) -> Measurement:
-    """Measure an action that returns its standard error."""
+def measure(action: Callable[[], str | None]) -> Measurement:
+    """Measure an action, which may return its standard error."""
     host, processes, children = usage.host_cpu(), usage.process_cpu(), _children_cpu()
     start = time.monotonic()
-    stderr = action()
+    stderr = action() or ""
     wall = time.monotonic() - start
     programs: dict[str, float] = defaultdict(float)
     for (pid, name), seconds in usage.process_cpu().items():

@@ -16,6 +16,7 @@ from typing import Any
 
 import speed
 from measurement import Measurement, command, labtool, temporary_lab
+from nodes import NAME
 
 from labtool.model.state import lab
 
@@ -34,9 +35,9 @@ def draw(seed: int, count: int) -> list[dict[str, Any]]:
 
 def reset_after(accident: dict[str, Any]) -> Measurement:
     """Apply an accident, and measure the reset."""
-    if problem := apply(lab.find(speed.NAME), accident):
+    if problem := apply(lab.find(NAME), accident):
         raise SystemExit(f"{accident['id']}: {problem}")
-    return command("load", speed.NAME, SAVE, "--quick", "--yes", "--no-kubeconfig")
+    return command("load", NAME, SAVE, "--quick", "--yes", "--no-kubeconfig")
 
 
 def main() -> None:
@@ -50,9 +51,9 @@ def main() -> None:
     baseline = speed.kubeadm().wall
     print(f"{baseline:6.1f} s  kubeadm", flush=True)
     durations = []
-    with temporary_lab(speed.NAME):
+    with temporary_lab(NAME):
         labtool(*speed.CREATE, "--stock")
-        labtool("save", speed.NAME, SAVE)
+        labtool("save", NAME, SAVE)
         for accident in draw(options.seed, options.count):
             reset = reset_after(accident)
             durations.append(reset.wall)
