@@ -25,9 +25,13 @@ lazy from labtool.clients.kube import readiness
 
 
 def power_on(
-    topology: Topology, nodes: Sequence[Node], provider: Provider, console: Console
+    topology: Topology,
+    nodes: Sequence[Node],
+    provider: Provider,
+    console: Console,
+    cannot_start: Callable[[Node], bool] = lambda _: False,
 ) -> Restarted:
-    """Start nodes, and wait until the etcd members among them respond."""
+    """Start nodes, and wait until each etcd member among them responds or cannot start."""
     if not nodes:
         return Restarted()
     with console.step(f"Start {topology.name}") as step:
@@ -38,7 +42,9 @@ def power_on(
             n for n in nodes if n in topology.etcd_members and states[n.name] != "running"
         ]
         if topology.creates_cluster:
-            parallel.each(lambda n: readiness.wait_for_member(topology, n), stopped_members)
+            parallel.each(
+                lambda n: readiness.wait_for_member(topology, n, cannot_start), stopped_members
+            )
         step.update("")
 
     return replace(restarted, wake=kubelet_restarter(topology, provider))

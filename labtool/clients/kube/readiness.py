@@ -95,8 +95,10 @@ def wait_for_api_servers(topology: Topology, on_progress: Callable[[str], None])
     )
 
 
-def wait_for_member(topology: Topology, node: Node) -> None:
-    """Wait up to MEMBER_SECONDS until a node's etcd member responds to its peers.
+def wait_for_member(
+    topology: Topology, node: Node, cannot_start: Callable[[Node], bool] = lambda _: False
+) -> None:
+    """Wait up to MEMBER_SECONDS until a node's etcd member responds to its peers, or cannot start.
 
     Members that start simultaneously request each other's hash before any of them can respond, so
     each waits out two 7 s timeouts (etcd, server/etcdserver/corrupt.go, InitialCheck).
@@ -110,6 +112,8 @@ def wait_for_member(topology: Topology, node: Node) -> None:
         for _ in poll(MEMBER_SECONDS * topology.patience, every=pause):
             with contextlib.suppress(httpx2.HTTPError):
                 peer.get(f"{peer_url(node)}/version")
+                return
+            if cannot_start(node):
                 return
 
 

@@ -104,9 +104,11 @@ NO_NETWORK = re.compile(r"(?i)NetworkReady|NetworkPluginNotReady|cni (plugin|con
 CNI_ERROR = re.compile(
     r"failed to (setup network|create pod network)(?!.*(failed to find plugin|fork/exec))"
 )
+# How etcd reports that its peers remember more of it than its data directory holds.
+_LOST_DATA = re.compile(r"tocommit\(|already been bootstrapped")
 # How etcd reports that its write-ahead log or its database is missing or damaged.
 _DAMAGED_DATA = re.compile(
-    r"tocommit\(|already been bootstrapped|crc mismatch|invalid database|freepages|checksum error"
+    rf"{_LOST_DATA.pattern}|crc mismatch|invalid database|freepages|checksum error"
     r"|failed to (find database snapshot|open (database|WAL)|read WAL|recover v3 backend)"
     r"|(?i:page (expected to be|\d+ already freed|.* has unexpected type)|invalid page type)"
 )
@@ -130,6 +132,11 @@ def is_damaged_data(log: str) -> bool:
     # A panic repeats the message of the line before it, but not the reason.
     errors = [line for line in log.splitlines() if _DAMAGED_DATA.search(line)]
     return bool(errors) and not any(map(_UNAVAILABLE_DATA.search, errors))
+
+
+def is_unreadable_data(log: str) -> bool:
+    """Return whether etcd's errors show that it cannot start, whatever the state of its peers."""
+    return is_damaged_data(log) and not _LOST_DATA.search(log)
 
 
 @functools.lru_cache(_CACHED_LINES)

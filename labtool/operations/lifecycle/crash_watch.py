@@ -79,6 +79,15 @@ class CrashWatch:
             if not self._is_unsettled(settings_changed=settings_changed):
                 return
 
+    def latest_error(self, node: Node, component: str) -> str:
+        """Return a component's log if its latest start was during this command, and has failed."""
+        if node not in self._nodes:
+            return ""
+        self._observe_node(node)
+        state = self._states[node.name].get(component, {})
+        has_failed = state.get("failing") and state["start_age"] < time.monotonic() - self._started
+        return "\n".join(state["log"]) if has_failed else ""
+
     @contextmanager
     def during_playbook(self, stop: Callable[[], None]) -> Iterator[None]:
         """Observe in the background, and stop the playbook if a component keeps exiting.

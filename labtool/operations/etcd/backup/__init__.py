@@ -14,4 +14,5 @@ restore_steps.py   runs the steps of a restore on the nodes
 restore_proof.py   verifies the restored cluster
 recover.py         recovers from quorum loss
 recovery_rules.py  has the decisions that it shares with a runbook
+damaged_members.py finds the members that a recovery need not wait for
 """

@@ -32,6 +32,7 @@ from labtool.model.state import operations
 from labtool.operations.etcd import executables
 from labtool.operations.etcd.backup import recovery_rules, scratch, snapshot_check
 from labtool.operations.etcd.backup import restore_state as plans
+from labtool.operations.etcd.backup.damaged_members import DamagedMembers
 from labtool.operations.etcd.backup.restore import (
     COMPATIBLE_OPERATIONS,
     RestoreResult,
@@ -79,11 +80,12 @@ def recover(
     """
     with operations.lock(topology.name, COMPATIBLE_OPERATIONS):
         etcd = target.of_lab(topology, provider)
-        started = start_nodes(topology, provider, console)
+        damaged = DamagedMembers(topology, provider)
+        started = start_nodes(topology, provider, console, damaged.includes)
         if plans.read(topology):  # an earlier restore or recovery was interrupted
             return restore_locked(topology, provider, console, options.file, keep=True)
         seconds = REJOIN_SECONDS if started else GRACE_SECONDS
-        cluster = _wait_for_quorum(etcd, console, seconds * topology.patience)
+        cluster = _wait_for_quorum(etcd, topology, damaged, console, seconds)
         if _has_usable_quorum(cluster):
             for line in _missing_member_advice(cluster):
                 console.info(line)
@@ -138,16 +140,23 @@ def _prepare(
     return test(file, f"the data of {newest}")
 
 
-def _wait_for_quorum(etcd: Target, console: Console, seconds: float) -> ClusterStatus:
-    """Poll the cluster until it has a usable quorum or time runs out. Return its last status."""
+def _wait_for_quorum(
+    etcd: Target, topology: Topology, damaged: DamagedMembers, console: Console, seconds: float
+) -> ClusterStatus:
+    """Poll the cluster until it has a usable quorum or cannot get one. Return its last status."""
     with console.step("Wait for quorum") as step:
-        for _ in poll(seconds, every=_POLL_SECONDS):
+        for _ in poll(seconds * topology.patience, every=_POLL_SECONDS):
             cluster = inspect_cluster(etcd)
             quorum_state = quorum.quorum(cluster)
             step.update(
                 f"{len(quorum_state.available)} of {len(quorum_state.voters)} members available"
             )
             if _has_usable_quorum(cluster):
+                break
+            down = [n for n in topology.etcd_members if n.name in quorum_state.missing]
+            remaining = len(quorum_state.voters) - sum(map(damaged.includes, down))
+            if quorum_state.lost and remaining < quorum_state.needed:
+                step.update("too many members cannot read their data")
                 break
     return cluster
 

@@ -27,7 +27,7 @@ from labtool.clients.etcd.cluster_status import ClusterStatus, inspect_cluster
 from labtool.clients.etcd.target import Target
 from labtool.console import Console
 from labtool.errors import LabtoolError, UsageError
-from labtool.model.plan.node import ETCD_DATA
+from labtool.model.plan.node import ETCD_DATA, Node
 from labtool.model.plan.restarted import Restarted
 from labtool.model.plan.topology import Topology
 from labtool.model.state import lab, operations
@@ -163,15 +163,22 @@ def _remove_copy(topology: Topology) -> None:
     snapshot_keys.key_file(plans.snapshot_path(topology)).unlink(missing_ok=True)
 
 
-def start_nodes(topology: Topology, provider: Provider, console: Console) -> bool:
+def start_nodes(
+    topology: Topology,
+    provider: Provider,
+    console: Console,
+    cannot_start: Callable[[Node], bool] = lambda _: False,
+) -> bool:
     """Start the nodes that are stopped, and return whether there were any.
+
+    `cannot_start` ends the wait for a node's etcd member.
 
     Raises:
         UsageError: an etcd or control-plane node does not exist.
     """
     states = provider.states(topology)
     stopped = [n for n in topology.nodes if states[n.name] not in {"running", "missing"}]
-    power.power_on(topology, stopped, provider, console)
+    power.power_on(topology, stopped, provider, console, cannot_start)
     require_running_nodes(topology, provider)
     return bool(stopped)
 

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import hashlib
+import json
 import subprocess
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from types import SimpleNamespace
@@ -48,6 +49,7 @@ from tests.helpers.plans import with_settings
 EXPECTED = Hash(7, 1_000_000_100, 1_000_000_100)
 NEW = tuple(member_status(i, cluster="c2", member=f"9{i}") for i in (1, 2, 3))
 LOST = (member_status(1, linear=ReadProbe(3, "timed out")), unreachable(2), unreachable(3))
+UNREADABLE = '{"level":"panic","msg":"failed to open database","error":"invalid database"}'
 SEPARATE = "(also replaces the separate cluster on m2, m3)"
 
 
@@ -402,6 +404,37 @@ def test_etcd_recover_waits_out_brief_quorum_loss(
     monkeypatch.setattr(recover, "inspect_cluster", lambda _: cluster_status(*next(statuses)))
     assert run_recovery(world) is None
     assert world.actions == []
+
+
+@pytest.mark.parametrize(
+    ("errors", "start_age", "waits"),
+    [
+        ([UNREADABLE, UNREADABLE], 0, False),
+        ([UNREADABLE, UNREADABLE], 3600, True),
+        ([UNREADABLE, "cannot fetch cluster info from peer urls"], 0, True),
+        ([UNREADABLE, "panic: tocommit(9) is out of range [lastIndex(0)]"], 0, True),
+        ([UNREADABLE, "failed to open database: no space left on device"], 0, True),
+    ],
+)
+def test_etcd_recover_stops_waiting_only_if_a_majority_cannot_read_its_data(
+    world, monkeypatch, errors, start_age, waits
+):
+    def observe(_provider, _topology, node, _argv):
+        log = [dict(zip(("m2", "m3"), errors, strict=True))[node.name]]
+        state = {"failing": True, "exits": [], "log": log, "configuration_age": 3600}
+        return ExecResult(0, json.dumps({"etcd": state | {"start_age": start_age}}))
+
+    def reject(source):
+        raise UsageError(f"declined {source}")
+
+    statuses = iter((LOST, world.before))
+    monkeypatch.setattr(recover, "GRACE_SECONDS", 60)
+    monkeypatch.setattr(recover, "_POLL_SECONDS", 0)
+    monkeypatch.setattr(recover, "inspect_cluster", lambda _: cluster_status(*next(statuses)))
+    monkeypatch.setattr(FakeProvider, "execute", observe)
+    options = recover.RecoveryOptions(None, confirm=reject)
+    with nullcontext() if waits else pytest.raises(UsageError, match="declined the data of m1"):
+        recover.recover(world.topology, FakeProvider(world), Console(quiet=True), options)
 
 
 def test_etcd_recover_does_not_replace_members_that_reject_labtools_certificate(

@@ -229,7 +229,7 @@ def world(monkeypatch: pytest.MonkeyPatch) -> World:
     monkeypatch.setattr(crash_watch.CrashWatch, "_observe_node", lambda *_: None)
     monkeypatch.setattr(power, "record_boot", lambda *_: None)
     monkeypatch.setattr(
-        readiness, "wait_for_member", lambda _, node: fake.record(f"etcd of {node.name}")
+        readiness, "wait_for_member", lambda _, node, __: fake.record(f"etcd of {node.name}")
     )
     monkeypatch.setattr(host_facts, "gather", lambda: HOST)
     monkeypatch.setattr(host_facts, "nameservers", lambda: HOST.nameservers)
