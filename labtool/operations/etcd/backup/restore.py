@@ -7,8 +7,8 @@
    has seen and all earlier revisions are marked as compacted, which makes watchers list again.
 4. Start the members and verify them: the hash matches the test restore, all are voters, the IDs
    are new, each process has the new database open, and a key written after the snapshot is gone.
-5. Start the control plane, then restart the lab's pods that cache API responses. The old data
-   stays on the nodes (old_data.py), unless the caller is a drill or a class.
+5. Start the control plane, then restart the kubelets and the lab's pods, which cache API responses.
+   The old data stays on the nodes (old_data.py), unless the caller is a drill or a class.
 
 No member runs until step 3 has finished on all of them, so two clusters never run at once.
 Source: https://etcd.io/docs/v3.6/op-guide/recovery/
@@ -22,6 +22,7 @@ from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
 
+from labtool import parallel
 from labtool.clients.etcd import quorum, target
 from labtool.clients.etcd.cluster_status import ClusterStatus, inspect_cluster
 from labtool.clients.etcd.target import Target
@@ -359,9 +360,12 @@ def _start_control_plane(
         playbook = Playbook("rotation", lab.state(topology), limit=masters)
         playbook.start(overwrite=True).follow(lambda _: None)
     steps.start_control_plane()
-    if is_foreign:
-        readiness.wait_for_api_servers(topology, progress)
-    else:
+    readiness.wait_for_api_servers(topology, progress)
+    if not is_foreign:
+        # The kubelets' watches have backed off for up to a minute (client-go, reflector.go). A
+        # kubelet whose Node is not in the snapshot must register before it can be restarted.
+        registered = node_objects.ready(topology) & since.nodes
+        parallel.each(power.kubelet_restarter(topology, steps.provider), registered)
         readiness.wait_ready(topology, progress, replace(since, pods=False))
     return is_foreign
 

@@ -174,6 +174,8 @@ def world(monkeypatch: pytest.MonkeyPatch) -> World:
     monkeypatch.setattr(recover, "GRACE_SECONDS", 0)
     monkeypatch.setattr(restore, "RestoreSteps", lambda *_: FakeSteps(fake))
     monkeypatch.setattr(recover, "RestoreSteps", lambda *_: FakeSteps(fake))
+    monkeypatch.setattr(readiness, "wait_for_api_servers", lambda *_: None)
+    monkeypatch.setattr(node_objects, "ready", lambda _: set())
     monkeypatch.setattr(readiness, "wait_ready", lambda *_: fake.record("cluster ready"))
     monkeypatch.setattr(restart_workloads, "restart", lambda *_: fake.record("restart caches"))
     return fake
@@ -212,6 +214,20 @@ def test_etcd_restore_runs_steps_in_order(world: World, file: Path) -> None:
     assert world.actions == [f"test restore {file}", "marker", *STEPS]
     assert result.plan.keys == 42
     assert restore_state.read(world.topology) is None
+
+
+def test_etcd_restore_restarts_the_kubelets_of_restored_nodes_once_the_api_is_ready(
+    world, file, monkeypatch
+):
+    def execute(_provider, _topology, node, argv):
+        world.record(f"{node.name}: {' '.join(argv)}")
+
+    monkeypatch.setattr(FakeProvider, "execute", execute)
+    monkeypatch.setattr(readiness, "wait_for_api_servers", lambda *_: world.record("API ready"))
+    monkeypatch.setattr(node_objects, "ready", lambda _: {"m2", "removed"})
+    run_restore(world, file)
+    after = world.actions[world.actions.index("API ready") + 1 :]
+    assert after[:2] == ["m2: systemctl restart kubelet", "cluster ready"]
 
 
 @pytest.mark.parametrize("step", STEPS)
