@@ -154,15 +154,18 @@ def stop_script(*names: str) -> str:
     return _STOP_KUBELET + "".join(map(_stop_pod, names))
 
 
-def remove_script(*names: str) -> str:
+def remove_script(*names: str, graceful: bool = True) -> str:
     """Return a script that stops the kubelet, and removes static pods in order.
+
+    Unless `graceful` is set, the pods are killed without completing their requests.
 
     This is the quick way to change manifests while etcd is down. A running kubelet asks its API
     server about a new static pod before it starts it, and waits a minute for a reply (kubelet.go,
     tryReconcileMirrorPods). If it has not reached the API since it started, it ignores a removed
     manifest, and the pod then waits two minutes for its volumes (kubelet.go, deletePod).
     """
-    return _STOP_KUBELET + "".join(_stop_pod(n) + _REMOVE_POD.format(name=n) for n in names)
+    steps = ((_stop_pod(n) if graceful else "") + _REMOVE_POD.format(name=n) for n in names)
+    return _STOP_KUBELET + "".join(steps)
 
 
 def wait_for_balancers(provider: Provider, topology: Topology, node: Node) -> None:

@@ -94,10 +94,10 @@ exit 1
 """
 
 
-def _stop_script(*names: str) -> str:
+def _stop_script(*names: str, graceful: bool = True) -> str:
     """Return a script that stops static pods and the kubelet, until `_START` runs."""
     move = _MOVE_ASIDE.format(aside=STOPPED_MANIFESTS, names=" ".join(names))
-    return pods_and_units.remove_script(*names) + move
+    return pods_and_units.remove_script(*names, graceful=graceful) + move
 
 
 def _extract_member(archive: Path) -> None:
@@ -123,8 +123,8 @@ class RestoreSteps:
     provider: Provider
 
     def stop_control_plane(self) -> None:
-        """Stop the API servers, controller managers and schedulers."""
-        self._on_each(self.topology.masters, _stop_script(*CONTROL_PLANE))
+        """Kill the API servers, controller managers and schedulers, whose writes are discarded."""
+        self._on_each(self.topology.masters, _stop_script(*CONTROL_PLANE, graceful=False))
 
     def stop_etcd(self) -> None:
         """Stop every member, and wait until its process has exited."""

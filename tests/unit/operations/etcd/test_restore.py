@@ -711,6 +711,14 @@ def test_stacked_etcd_members_are_stopped_by_moving_their_manifests() -> None:
     assert script.startswith("systemctl stop kubelet\n")
 
 
+def test_etcd_restore_gives_a_grace_period_to_etcd_but_not_to_the_api_servers() -> None:
+    steps, provider = recording_steps("1-node")
+    steps.stop_control_plane()
+    steps.stop_etcd()
+    assert ["crictl stop" in script for _, script in provider.ran] == [False, True]
+    assert all("crictl rmp -f" in script for _, script in provider.ran)
+
+
 def test_starting_etcd_also_starts_the_kubelet() -> None:
     steps, provider = recording_steps("3-master")
     steps.start_etcd()
