@@ -9,7 +9,7 @@ import datetime as dt
 from collections.abc import Callable, Collection
 
 from labtool.clients.kube import json_client, pages, stale_state, workloads
-from labtool.clients.kube.json_client import Api, resource_path
+from labtool.clients.kube.json_client import Api, pod_path, resource_path
 from labtool.clients.kube.retries import RequestError
 from labtool.errors import WaitTimeoutError
 from labtool.model import Json
@@ -33,6 +33,8 @@ _SYSTEM_NAMESPACES = tuple(
     dict.fromkeys(c.where.split("/")[0] for c in COMPONENTS if c.runs_as in workloads.PLURALS)
 )
 _RESTARTED_AT = "kubectl.kubernetes.io/restartedAt"
+# These DaemonSets only program the kernel, which keeps forwarding traffic while they restart.
+_RESTARTED_TOGETHER = ("kube-proxy", "flannel")
 
 
 def wait_for_root_ca(topology: Topology, store: Store, on_progress: Callable[[str], None]) -> None:
@@ -77,7 +79,8 @@ def restart(
     """Restart the workloads in the system namespaces, like `kubectl rollout restart`.
 
     The user's workloads in those namespaces are restarted too. Only the lab's own are waited for,
-    because the user's may never have been ready.
+    because the user's may never have been ready. kube-proxy and Flannel restart on all nodes at
+    once.
 
     Args:
         topology: the lab.
@@ -95,10 +98,33 @@ def restart(
     on_progress("restarting pods")
 
     def pending(api: Api) -> list[str]:
+        _delete_outdated_daemons(topology, api, now)
         names = workloads.unfinished(topology, api)
         return names or (["the CoreDNS Service"] if stale_state.dns_endpoints_stale(api) else [])
 
     _wait(topology, pending, ROLLOUT_SECONDS * topology.patience, "pods of")
+
+
+def _delete_outdated_daemons(topology: Topology, api: Api, restarted_at: str) -> None:
+    """Delete the pods of `_RESTARTED_TOGETHER` that a rolling update would replace one by one."""
+
+    def is_current(pod: Json) -> bool:
+        return bool(pod["metadata"].get("annotations", {}).get(_RESTARTED_AT) == restarted_at)
+
+    for component in topology.components(topology.masters[0]):
+        if component.name not in _RESTARTED_TOGETHER:
+            continue
+        namespace, _, name = component.where.split("/")
+        daemon_set = api.find(resource_path("apps/v1", "daemonsets", namespace, name))
+        # A controller that has not seen the new template would create outdated pods again.
+        if not daemon_set or not workloads.is_observed(daemon_set):
+            continue
+        if not is_current(daemon_set["spec"]["template"]):
+            continue
+        for pod in api.objects("v1", "pods", namespace):
+            is_owned = workloads.controller_of(pod).get("uid") == daemon_set["metadata"]["uid"]
+            if is_owned and workloads.should_run(pod) and not is_current(pod):
+                api.delete(pod_path(pod))
 
 
 def _system_workloads(api: Api, only: Collection[str]) -> list[str]:

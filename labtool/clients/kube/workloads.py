@@ -164,6 +164,12 @@ def _is_unschedulable(topology: Topology, node: Json) -> bool:
     return False
 
 
+def is_observed(workload: Json) -> bool:
+    """Return whether a workload's controller has seen its latest change."""
+    observed: int = workload.get("status", {}).get("observedGeneration", 0)
+    return bool(observed >= workload["metadata"]["generation"])
+
+
 def progress(workload: Json) -> tuple[int, int]:
     """Return the number of ready, up-to-date pods and the desired number.
 
@@ -171,14 +177,13 @@ def progress(workload: Json) -> tuple[int, int]:
     controller has observed the latest change, no pod counts as ready and at least one is desired.
     """
     status = workload.get("status", {})
-    is_observed = status.get("observedGeneration", 0) >= workload["metadata"]["generation"]
     if workload["kind"] == "DaemonSet":
-        if not is_observed:
+        if not is_observed(workload):
             return 0, 1
         ready = min(status["numberReady"], status.get("updatedNumberScheduled", 0))
         return ready, status["desiredNumberScheduled"]
     desired = workload["spec"].get("replicas", 1)
-    if not is_observed:
+    if not is_observed(workload):
         return 0, max(desired, 1)
     # Pods from an older template must also be gone.
     ready = min(status.get("availableReplicas", 0), status.get("updatedReplicas", 0))
