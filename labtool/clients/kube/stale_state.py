@@ -67,15 +67,15 @@ def _renewed(lease: Json | None, since: dt.datetime) -> bool:
     return not _before(workloads.parse_time(lease["spec"].get("renewTime")), since)
 
 
-def release_leases(api: Api, restarted: Restarted) -> None:
-    """Release the leases of leaders that went down with their nodes.
+def release_leases(api: Api, restarted: Restarted, names: Iterable[str] = ELECTED) -> None:
+    """Release the leases of leaders on these nodes that have exited since their last renewal.
 
     Otherwise, their successors would wait 15 s. A leader that shuts down gracefully clears the
     holder in the same way (client-go, leaderelection.go, ReleaseOnCancel).
     """
     # The lease may not exist yet, or the update may conflict with a concurrent renewal.
     with contextlib.suppress(RequestError):
-        for name in ELECTED:
+        for name in names:
             path = resource_path(_LEASE_API, "leases", "kube-system", name)
             lease = api.get(path)
             holder_node = lease["spec"].get("holderIdentity", "").rpartition("_")[0]

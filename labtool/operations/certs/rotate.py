@@ -27,6 +27,7 @@ from labtool.operations import power
 from labtool.operations.certs.install import InstallStep, install_on_node
 from labtool.operations.certs.renew import open_store, refresh_kubeconfigs
 from labtool.operations.manual_changes import keys
+from labtool.operations.restart import leases
 from labtool.operations.restart.pods_and_units import restart_order
 from labtool.provision.ansible import inventory
 from labtool.provision.ansible.playbook import Playbook
@@ -132,6 +133,7 @@ def _update_cluster(step: InstallStep, rotation: Rotation, console: Console) -> 
     refresh_kubeconfigs(step.topology, step.store)
     if rotation.stage is not Stage.LEAVES and "ca" in rotation.authorities:
         with console.step("Update ConfigMaps and restart system pods") as progress:
+            leases.release_abandoned(step.provider, step.topology)
             progress.update("cluster-info")
             Playbook("trust", lab.state(step.topology)).start().follow(progress.update)
             restart_workloads.wait_for_root_ca(step.topology, step.store, progress.update)

@@ -2,6 +2,7 @@
 
 pods_and_units.py  restarts static pods and systemd units in order, and waits for readiness
 leader.py          transfers etcd leadership before a member is restarted
+leases.py          releases the leader Leases of restarted components
 after_kubelet.py   waits for static pods to settle after a kubelet restart
 
 Restarts caused by changed configuration files are not handled here, because the roles must also

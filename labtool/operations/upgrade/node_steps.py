@@ -18,7 +18,7 @@ from labtool.model.plan.node import Node
 from labtool.model.plan.topology import Topology
 from labtool.model.state import lab
 from labtool.operations.certs import install
-from labtool.operations.restart import after_kubelet, leader, pods_and_units
+from labtool.operations.restart import after_kubelet, leader, leases, pods_and_units
 from labtool.operations.upgrade.node_binaries import NodeBinaries
 from labtool.provision.ansible.playbook import Playbook
 from labtool.provision.artifacts.node.node_archive import Bundle
@@ -141,6 +141,7 @@ def upgrade_kubelet(context: UpgradeContext, node: Node, progress: ProgressCallb
 
 def upgrade_addons(context: UpgradeContext, progress: ProgressCallback) -> None:
     """Apply the new release's cluster objects and wait for the rollout."""
+    leases.release_abandoned(context.provider, context.after)
     context.play("addons", context.before.masters[:1], progress)
     readiness.wait_ready(context.after, progress)
 

@@ -91,6 +91,7 @@ def fake_lab(planned: Topology, store: Store, monkeypatch: pytest.MonkeyPatch) -
     monkeypatch.setattr(readiness, "api_servers_ready", lambda _: fake.serves)
     monkeypatch.setattr(readiness, "wait_ready", fake.recorder("ready"))
     monkeypatch.setattr(user_config, "refresh", fake.recorder("kubeconfig"))
+    monkeypatch.setattr(rotate.leases, "release_abandoned", fake.recorder("leases"))
     monkeypatch.setattr(rotate, "Playbook", lambda *_: fake)
     for name in ("wait_for_root_ca", "restart", "remove_old_cas"):
         monkeypatch.setattr(restart_workloads, name, fake.recorder(name))
@@ -272,7 +273,7 @@ def rotate_ca(world: FakeLab, name: str = "all") -> list[str]:
 
 
 NODE_ORDER = ("lb1", "m1", "m2", "m3", "w1")
-PUBLISHED = ["kubeconfig", "wait_for_root_ca", "restart"]
+PUBLISHED = ["kubeconfig", "leases", "wait_for_root_ca", "restart"]
 ALL_STEPS = [
     *(f"{n} trust" for n in NODE_ORDER), *PUBLISHED,
     *(f"{n} leaves" for n in NODE_ORDER[1:]), "kubeconfig",
