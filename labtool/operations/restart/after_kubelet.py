@@ -3,7 +3,7 @@
 A static pod's UID is a hash of the pod as the kubelet's Go types print it (kubernetes,
 pkg/kubelet/config/common.go, applyDefaults), so it changes with the kubelet's minor version. An
 upgraded kubelet therefore replaces all static pods, and each new one fails until the old one has
-released its ports.
+released its ports, unless the old pods were removed before the restart.
 
 The manifests do not change, so labtool.node.wait_static_pods, which compares each container with
 its manifest, would accept the old pods.

@@ -53,12 +53,13 @@ printf %s "$1" > {RECORDS}/bundle
 rm -rf {_STAGED}
 """
 # A process keeps running its old binary after the file is replaced, so compare the two to find out
-# which units need a restart.
+# which units need a restart. Even if the script in $1 fails, the kubelet must start again.
 _RESTART = """
 set -eu
 for unit in etcd containerd crio kubelet; do
   pid=$(systemctl show -p MainPID --value $unit.service)
   if [ "$pid" -gt 0 ] && ! cmp -s /proc/$pid/exe /usr/local/bin/$unit; then
+    [ $unit != kubelet ] || sh -c "$1" >/dev/null 2>&1 || true
     systemctl restart $unit.service
     echo $unit
   fi
@@ -106,13 +107,17 @@ class NodeBinaries:
             result = self.provider.execute(self.topology, self.node, argv)
         self._require(result, "failed to install the binaries")
 
-    def restart(self) -> list[str]:
+    def restart(self, before_kubelet: str = "") -> list[str]:
         """Restart the units whose binary has been replaced, and return their names.
+
+        Args:
+            before_kubelet: a script to run first if the kubelet restarts.
 
         Raises:
             LabtoolError: a unit failed to start.
         """
-        return self._run(["sh", "-c", _RESTART], "could not restart its units").split()
+        argv = ["sh", "-c", _RESTART, "sh", before_kubelet]
+        return self._run(argv, "could not restart its units").split()
 
     def remove(self) -> None:
         """Delete what `send` has left on the node, or what labtool 0.3 has."""

@@ -6,6 +6,7 @@ and does not restart components that already run the new version.
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
@@ -13,11 +14,13 @@ from dataclasses import dataclass
 from labtool.clients.kube import drain, json_client, readiness, workloads
 from labtool.clients.kube.retries import RequestError
 from labtool.errors import LabtoolError, WaitTimeoutError
-from labtool.model.plan.components import Role
+from labtool.model.plan.components import CONTROL_PLANE, Role
 from labtool.model.plan.node import Node
 from labtool.model.plan.topology import Topology
+from labtool.model.spec.versions import same_minor
 from labtool.model.state import lab
 from labtool.operations.certs import install
+from labtool.operations.etcd import start
 from labtool.operations.restart import after_kubelet, leader, leases, pods_and_units
 from labtool.operations.upgrade.node_binaries import NodeBinaries
 from labtool.provision.ansible.playbook import Playbook
@@ -124,7 +127,7 @@ def upgrade_kubelet(context: UpgradeContext, node: Node, progress: ProgressCallb
     installer = context.installer(node)
     installer.install()
     context.play("node", [node], progress)
-    installer.restart()
+    installer.restart(before_kubelet=_static_pod_removal(context, node))
     progress("waiting for the kubelet")
     _wait_for_kubelet(context, node)
     if node.role is Role.MASTER:
@@ -180,6 +183,20 @@ def verify_node(
         cause="\n".join(f"{r.id}: {r.failure.what}" for r in failed if r.failure),
         next_step=f"fix it, then: labtool upgrade {context.before.name}",
     )
+
+
+def _static_pod_removal(context: UpgradeContext, node: Node) -> str:
+    """Return a script that removes the static pods that the new kubelet would replace.
+
+    It would start their successors while the ports are still in use, and then back off. Without the
+    old pods, it starts the control plane as after a reboot.
+    """
+    old, new = context.before.versions.kubernetes, context.after.versions.kubernetes
+    if node.role is not Role.MASTER or same_minor(old, new):
+        return ""
+    if node not in context.before.etcd_members:
+        return pods_and_units.remove_script(*CONTROL_PLANE)
+    return pods_and_units.remove_script(*CONTROL_PLANE, "etcd") + shlex.join(start.REJECT_PEERS)
 
 
 def unschedulable(topology: Topology) -> list[str]:

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable
+from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any, cast
@@ -12,6 +14,7 @@ import pytest
 from labtool.clients.kube import drain
 from labtool.clients.kube.drain import DrainOptions
 from labtool.errors import LabtoolError, WaitTimeoutError
+from labtool.model.plan.components import CONTROL_PLANE
 from labtool.model.plan.planning import with_versions
 from labtool.model.plan.topology import Topology
 from labtool.model.spec.versions import DEFAULT, RELEASES
@@ -128,6 +131,26 @@ def test_kubelet_upgrade_drains_installs_and_uncordons(actions: list[str], tmp_p
     run_step(node_steps.upgrade_kubelet, context, "m1")
     assert actions[:2] == ["drain", "move leader"]
     assert actions[5:9] == ["wait", "static pods", "balancers", "uncordon"]
+
+
+@pytest.mark.parametrize(
+    ("shape", "node", "is_minor", "removed"),
+    [
+        ("3-master", "m1", True, [*CONTROL_PLANE, "etcd"]),
+        ("1-master-3-etcd", "m1", True, [*CONTROL_PLANE]),
+        ("1-master-1-worker", "w1", True, []),
+        ("3-master", "m1", False, []),
+    ],
+)
+def test_static_pods_are_removed_before_a_kubelet_of_another_minor_version_starts(
+    tmp_path, shape, node, is_minor, removed
+):
+    context = upgrade_context(shape, tmp_path)
+    if not is_minor:
+        context = replace(context, before=context.after)
+    script = node_steps._static_pod_removal(context, context.before.node(node))
+    assert re.findall(r"component=([\w-]+)", script) == removed
+    assert script.endswith("\nsystemctl restart etcd-begin") is ("etcd" in removed)
 
 
 def test_upgrade_keeps_a_cordoned_node_cordoned_and_does_not_drain_a_single_node(
