@@ -256,6 +256,8 @@ data:
         value: /etc/kubernetes/pki/ca.crt
       - name: profiling
         value: "false"
+      - name: shutdown-watch-termination-grace-period
+        value: 1s
       - name: feature-gates
         value: HPAScaleToZero=true,AllBeta=false
       - name: etcd-healthcheck-timeout

@@ -262,6 +262,8 @@ data:
         value: /etc/kubernetes/pki/ca.crt
       - name: profiling
         value: "false"
+      - name: shutdown-watch-termination-grace-period
+        value: 1s
       extraEnvs:
       - {"name": "GOGC", "value": "50"}
       extraVolumes:
