@@ -12,6 +12,8 @@ its manifest, would accept the old pods.
 from __future__ import annotations
 
 import json
+from collections.abc import Callable
+from functools import partial
 from typing import Any
 
 from labtool.clients.nodes.probe_client import run_probe_jobs
@@ -26,23 +28,31 @@ from labtool.provision.providers import Provider
 from labtool.wait import poll
 
 TIMEOUT_SECONDS = 180
-_POLL_SECONDS = 1.0
+_POLL_SECONDS = 0.5
 _MAX_OUTPUT_BYTES = 4_000_000
 
 
-def wait(provider: Provider, topology: Topology, node: Node) -> None:
+def wait(
+    provider: Provider, topology: Topology, node: Node, check: Callable[[], None] = lambda: None
+) -> None:
     """Wait until every static pod on the node has the expected UID and is healthy.
+
+    `check` is called while a pod is not ready, and can end the wait by raising an error.
 
     Raises:
         WaitTimeoutError: some pods did not become ready. The error lists their states.
     """
     seconds = TIMEOUT_SECONDS * topology.patience
+    # Probe jobs are commands and HTTP requests that a script runs on a node.
+    run_jobs = partial(run_probe_jobs, provider, topology, node)
     for _ in poll(seconds, every=_POLL_SECONDS):
-        problems = unready_pods(
-            topology, node, run_probe_jobs(provider, topology, node, _jobs(topology, node))
-        )
+        results = run_jobs({name: web(url) for name, url in _health_urls(topology, node).items()})
+        problems = [f"{name}: {error}" for name, r in results.items() if (error := health_error(r))]
+        # A starting API server may deny this request, and the kubelet would cache that for 30 s.
+        problems = problems or outdated_pods(topology, node, run_jobs(_pod_jobs(topology, node)))
         if not problems:
             return
+        check()
     raise WaitTimeoutError(
         f"static pods on {node.name} were not ready within {seconds} s",
         cause="\n".join(problems),
@@ -50,8 +60,7 @@ def wait(provider: Provider, topology: Topology, node: Node) -> None:
     )
 
 
-# Probe jobs are commands and HTTP requests that a script runs on a node.
-def _jobs(topology: Topology, node: Node) -> dict[str, dict[str, Any]]:
+def _pod_jobs(topology: Topology, node: Node) -> dict[str, dict[str, Any]]:
     return {
         "pods": web(
             f"{urls.url(topology, node, KUBELET_PORT)}/pods",
@@ -59,7 +68,6 @@ def _jobs(topology: Topology, node: Node) -> dict[str, dict[str, Any]]:
             **ADMIN,
         ),
         "containers": command("crictl", "ps", "-o", "json", limit=_MAX_OUTPUT_BYTES),
-        **{name: web(url) for name, url in _health_urls(topology, node).items()},
     }
 
 
@@ -69,8 +77,8 @@ def _health_urls(topology: Topology, node: Node) -> dict[str, str]:
     return {c.name: topology.health(c, node) for c in components if c.runs_as is RunsAs.STATIC_POD}
 
 
-def unready_pods(topology: Topology, node: Node, results: dict[str, Any]) -> list[str]:
-    """Describe each static pod that is outdated or unhealthy.
+def outdated_pods(topology: Topology, node: Node, results: dict[str, Any]) -> list[str]:
+    """Describe each static pod that does not run with the UID that the kubelet expects.
 
     Args:
         topology: the lab.
@@ -94,6 +102,4 @@ def unready_pods(topology: Topology, node: Node, results: dict[str, Any]) -> lis
         pod = f"{name}-{node.name}"
         if running.get(pod) != {expected_uids.get(pod)}:
             problems.append(f"the kubelet has not restarted {name} yet")
-        elif error := health_error(results[name]):
-            problems.append(f"{name}: {error}")
     return problems

@@ -19,8 +19,10 @@ from labtool.model.plan.node import Node
 from labtool.model.plan.topology import Topology
 from labtool.model.spec.versions import same_minor
 from labtool.model.state import lab
+from labtool.operations import timed_faults
 from labtool.operations.certs import install
 from labtool.operations.etcd import start
+from labtool.operations.lifecycle.crash_watch import CrashWatch
 from labtool.operations.restart import after_kubelet, leader, leases, pods_and_units
 from labtool.operations.upgrade.node_binaries import NodeBinaries
 from labtool.provision.ansible.playbook import Playbook
@@ -34,6 +36,9 @@ KUBELET_SECONDS = 180
 # After an API server restarts, clients such as kube-proxy back off for up to a minute.
 SETTLE_SECONDS = 90
 _POLL_SECONDS = 0.5
+# How long a kubelet stays stopped if labtool is killed. A resumed upgrade waits longer than this.
+_PAUSE_SECONDS = 30
+_API_SERVER_MANIFEST = "/etc/kubernetes/manifests/kube-apiserver.yaml"
 # The prefixes of the check IDs to run on a node after each kind of step.
 _ETCD_CHECKS = ("ETCD",)
 _CONTROL_PLANE_CHECKS = ("APISERVER", "KCM", "SCHEDULER")
@@ -65,20 +70,27 @@ class UpgradeContext:
         """Return the installer of the new release for a node."""
         return NodeBinaries(self.provider, self.after, node, self.bundles[node.name])
 
-    def play(self, tag: str, nodes: Sequence[Node], progress: ProgressCallback) -> None:
-        """Run one play of playbooks/upgrade.yml.
+    def play(
+        self,
+        tags: Sequence[str],
+        nodes: Sequence[Node],
+        progress: ProgressCallback,
+        *,
+        wait: bool = True,
+    ) -> None:
+        """Run plays of playbooks/upgrade.yml.
 
         Args:
-            tag: the play's tag.
-            nodes: the nodes to run on. If empty, all nodes that the play targets.
+            tags: the plays' tags.
+            nodes: the nodes to run on. If empty, all nodes that the plays target.
             progress: called with each task's name.
+            wait: whether the roles wait for the static pods.
 
         Raises:
             AnsibleError: a task failed. The error includes the task, host and cause.
         """
-        state = lab.state(self.after)
-        limit = [n.machine for n in nodes]
-        Playbook("upgrade", state, limit=limit, tags=[tag]).start().follow(progress)
+        limit, skipped = [n.machine for n in nodes], () if wait else ("existing",)
+        Playbook("upgrade", lab.state(self.after), limit, tags, skipped).start().follow(progress)
 
 
 def copy_release(context: UpgradeContext, node: Node, progress: ProgressCallback) -> None:
@@ -89,29 +101,67 @@ def copy_release(context: UpgradeContext, node: Node, progress: ProgressCallback
 
 
 def upgrade_etcd(context: UpgradeContext, node: Node, progress: ProgressCallback) -> None:
-    """Upgrade a node's etcd member, after transferring leadership away from it."""
+    """Upgrade a node's etcd member. A stacked one is upgraded with the node's control plane."""
+    if node.role is Role.MASTER:
+        upgrade_control_plane(context, node, progress)
+        return
     progress("transferring leadership")
     leader.transfer_leadership(context.provider, context.before, node)
-    if node.role is Role.ETCD:
-        progress("installing binaries")
-        context.installer(node).install()
-        context.play("etcd", [node], progress)
-        context.installer(node).restart()
-    else:
-        context.play("etcd", [node], progress)
+    progress("installing binaries")
+    context.installer(node).install()
+    context.play(["etcd"], [node], progress)
+    context.installer(node).restart()
     verify_node(context, node, _ETCD_CHECKS, progress)
 
 
 def upgrade_control_plane(context: UpgradeContext, node: Node, progress: ProgressCallback) -> None:
-    """Upgrade a node's API server, controller manager and scheduler together.
+    """Upgrade a node's static pods together, while its kubelet is stopped.
 
-    The latter two use only the local API server, which stops first. They are therefore never newer
-    than it, and would have to restart with it anyway.
+    Each depends only on the local ones: the controller manager and the scheduler on the API server,
+    and that on a stacked etcd member. They would therefore have to restart together anyway.
     """
-    context.play("control_plane", [node], progress)
+    is_stacked = node in context.before.etcd_members
+    with_etcd = is_stacked and context.before.versions.etcd != context.after.versions.etcd
+    if with_etcd:
+        progress("transferring leadership")
+        leader.transfer_leadership(context.provider, context.before, node)
+    progress("stopping static pods")
+    pause = _kubelet_pause(context.after, with_etcd=with_etcd)
+    seconds = _PAUSE_SECONDS * context.after.patience
+    with timed_faults.injected(context.before, context.provider, [node], pause, seconds):
+        tags = ["etcd", "control_plane"] if with_etcd else ["control_plane"]
+        context.play(tags, [node], progress, wait=False)
+    _wait_for_control_plane(context, node, progress)
+    prefixes = (*_ETCD_CHECKS, *_CONTROL_PLANE_CHECKS) if with_etcd else _CONTROL_PLANE_CHECKS
+    verify_node(context, node, prefixes, progress)
+
+
+def _kubelet_pause(after: Topology, *, with_etcd: bool) -> timed_faults.NodeFault:
+    """Return scripts that stop the kubelet with an outdated control plane, and start it again.
+
+    The node runs the second script by itself if labtool is killed. If the first one fails, the
+    roles replace the pods, only more slowly.
+    """
+    release = shlex.quote(f":{after.versions.kubernetes}$")
+    names = (*CONTROL_PLANE, "etcd") if with_etcd else CONTROL_PLANE
+    removal = shlex.quote(pods_and_units.remove_script(*names))
+    reject_peers = shlex.join(start.REJECT_PEERS) if with_etcd else "true"
+    return timed_faults.NodeFault(
+        inject=f"grep -q {release} {_API_SERVER_MANIFEST} || sh -c {removal} || true",
+        revert=f"systemctl -q is-active kubelet || {{ {reject_peers}; systemctl start kubelet; }}",
+        unit="labtool-upgrade",
+    )
+
+
+def _wait_for_control_plane(
+    context: UpgradeContext, node: Node, progress: ProgressCallback
+) -> None:
+    progress("waiting for static pods")
+    watch = CrashWatch(context.after, context.provider)
+    after_kubelet.wait(context.provider, context.after, node, watch.check)
     progress("waiting for the load balancer")
     pods_and_units.wait_for_balancers(context.provider, context.after, node)
-    verify_node(context, node, _CONTROL_PLANE_CHECKS, progress)
+    leases.release_abandoned(context.provider, context.after)
 
 
 def upgrade_kubelet(context: UpgradeContext, node: Node, progress: ProgressCallback) -> None:
@@ -126,15 +176,12 @@ def upgrade_kubelet(context: UpgradeContext, node: Node, progress: ProgressCallb
     progress("installing binaries")
     installer = context.installer(node)
     installer.install()
-    context.play("node", [node], progress)
+    context.play(["node"], [node], progress)
     installer.restart(before_kubelet=_static_pod_removal(context, node))
     progress("waiting for the kubelet")
     _wait_for_kubelet(context, node)
     if node.role is Role.MASTER:
-        progress("waiting for static pods")
-        after_kubelet.wait(context.provider, context.after, node)
-        progress("waiting for the load balancer")
-        pods_and_units.wait_for_balancers(context.provider, context.after, node)
+        _wait_for_control_plane(context, node, progress)
     if not single_node and node.name not in context.cordoned:
         drain.uncordon(context.before, node.name)
     prefixes = _NODE_CHECKS if node.role is Role.WORKER else (*_NODE_CHECKS, *_CONTROL_PLANE_CHECKS)
@@ -144,15 +191,14 @@ def upgrade_kubelet(context: UpgradeContext, node: Node, progress: ProgressCallb
 
 def upgrade_addons(context: UpgradeContext, progress: ProgressCallback) -> None:
     """Apply the new release's cluster objects and wait for the rollout."""
-    leases.release_abandoned(context.provider, context.after)
-    context.play("addons", context.before.masters[:1], progress)
+    context.play(["addons"], context.before.masters[:1], progress)
     readiness.wait_ready(context.after, progress)
 
 
 def finalize(context: UpgradeContext, progress: ProgressCallback) -> None:
     """Record the new version in the state directory and on the nodes."""
     lab.save(context.after)
-    context.play("settled", (), progress)
+    context.play(["settled"], (), progress)
     # The play may have renewed certificates that were about to expire.
     install.restart_stale(context.after, context.provider, progress, wait_for_ready=True)
 

@@ -2,8 +2,8 @@
 
 The order follows kubeadm
 (https://kubernetes.io/docs/tasks/administer-cluster/kubeadm/kubeadm-upgrade/) and the version skew
-policy: etcd, then each API server with its controllers, then the kubelets, and finally the
-add-ons.
+policy: external etcd, then each control-plane node's static pods, then the kubelets, and finally
+the add-ons.
 """
 
 from __future__ import annotations
@@ -111,12 +111,12 @@ def next_release(current: str) -> str:
 
 
 def batches(pending: Iterable[UpgradeStep]) -> list[tuple[UpgradeStep, ...]]:
-    """Group the steps that run at the same time: all copies, and each node's control plane."""
+    """Group the steps that run at the same time: all copies, and each node's static pods."""
 
     def batch_of(step: UpgradeStep) -> tuple[StepKind, str]:
         if step.kind is StepKind.COPY:
             return StepKind.COPY, ""
-        if step.kind is StepKind.CONTROLLERS:
+        if step.kind in {StepKind.ETCD, StepKind.CONTROLLERS}:
             return StepKind.API_SERVER, step.node
         return step.kind, step.node
 
@@ -130,16 +130,13 @@ def steps(topology: Topology, new: Versions) -> Iterator[UpgradeStep]:
     for node in restart_order(topology):
         yield UpgradeStep(StepKind.COPY, node.name, f"copy the {release} binaries and images")
     yield UpgradeStep(StepKind.SNAPSHOT, "", "take an etcd snapshot")
-    if old.etcd != new.etcd:
-        for node in topology.etcd_members:
-            yield UpgradeStep(
-                StepKind.ETCD, node.name, f"etcd {new.etcd}, after a leadership transfer"
-            )
-    for node in topology.masters:
-        yield UpgradeStep(StepKind.API_SERVER, node.name, f"kube-apiserver {release}")
-        yield UpgradeStep(
-            StepKind.CONTROLLERS, node.name, f"kube-controller-manager and kube-scheduler {release}"
-        )
+    for node in restart_order(topology):
+        if node in topology.etcd_members and old.etcd != new.etcd:
+            yield UpgradeStep(StepKind.ETCD, node.name, f"etcd {new.etcd}")
+        if node in topology.masters:
+            controllers = f"kube-controller-manager and kube-scheduler {release}"
+            yield UpgradeStep(StepKind.API_SERVER, node.name, f"kube-apiserver {release}")
+            yield UpgradeStep(StepKind.CONTROLLERS, node.name, controllers)
     for node in topology.cluster_nodes:
         drain = "" if single_node else "drain, "
         uncordon = "" if single_node else ", uncordon"

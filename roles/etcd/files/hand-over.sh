@@ -5,6 +5,7 @@
 #
 # Members are updated in name order. The previous one becomes the leader, because it has already
 # been updated. The first member hands over to the last.
+pidof etcd >/dev/null || exit 0
 pki=/etc/kubernetes/pki/etcd
 export ETCDCTL_ENDPOINTS=$2 ETCDCTL_CACERT=$pki/ca.crt
 export ETCDCTL_CERT=$pki/healthcheck-client.crt ETCDCTL_KEY=$pki/healthcheck-client.key

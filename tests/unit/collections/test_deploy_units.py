@@ -326,13 +326,17 @@ def test_deploy_removes_static_pod_directly_if_the_kubelet_has_not_synced(
     client.touch()
     run_deploy(node, [NodeFile(str(manifest), b"1")])
     assert node.ran == []
-    node.answers = {"crictl pods": (0, "p1 p2", "")}
+    node.answers = {"crictl pods": (0, "p1 p2", ""), "systemctl is-active": RUNNING}
     run_deploy(node, [NodeFile(str(manifest), b"2")])
     assert manifest.read_bytes() == b"2"
-    stop, pods, remove, start = node.ran
+    _, stop, pods, remove, start = node.ran
     assert (stop[1], start[1]) == ("stop", "start")
     assert pods[-1] == "^(kube-apiserver)-"
     assert remove == ["crictl", "rmp", "-f", "p1", "p2"]
+    # An upgrade keeps the kubelet stopped until all manifests are written.
+    node.answers["systemctl is-active"] = (3, "inactive", "")
+    run_deploy(node, [NodeFile(str(manifest), b"3")])
+    assert start not in node.ran
 
 
 def test_next_run_completes_an_interrupted_deployment(node: FakeNode, tmp_path: Path) -> None:

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import re
+import subprocess
 from collections.abc import Callable
+from contextlib import contextmanager
 from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
@@ -19,7 +21,8 @@ from labtool.model.plan.planning import with_versions
 from labtool.model.plan.topology import Topology
 from labtool.model.spec.versions import DEFAULT, RELEASES
 from labtool.model.state import lab
-from labtool.operations.restart import after_kubelet, leader, pods_and_units
+from labtool.operations import timed_faults
+from labtool.operations.restart import after_kubelet, leader, leases, pods_and_units
 from labtool.operations.upgrade import node_binaries, node_steps
 from labtool.operations.upgrade.node_steps import UpgradeContext
 from labtool.provision.artifacts.node.node_archive import Bundle
@@ -36,8 +39,7 @@ class FakePlaybook:
 
     actions: list[str]
 
-    def __init__(self, name: str, state: Path, limit: tuple[str, ...], tags: list[str]) -> None:
-        del state
+    def __init__(self, name, _state, limit, tags, _skipped):
         self.actions.append(f"{name} {','.join(tags)} on {','.join(limit) or 'all'}")
 
     def start(self) -> FakePlaybook:
@@ -61,7 +63,15 @@ def actions(monkeypatch: pytest.MonkeyPatch) -> list[str]:
     def recorder(action: str) -> Callable[..., Any]:
         return lambda *_, **__: log.append(action)
 
+    @contextmanager
+    def pause(*_):
+        log.append("stop kubelet")
+        yield
+        log.append("start kubelet")
+
     FakePlaybook.actions = log
+    monkeypatch.setattr(timed_faults, "injected", pause)
+    monkeypatch.setattr(leases, "release_abandoned", recorder("leases"))
     monkeypatch.setattr(node_steps, "Playbook", FakePlaybook)
     monkeypatch.setattr(leader, "transfer_leadership", recorder("move leader"))
     monkeypatch.setattr(pods_and_units, "wait_for_balancers", recorder("balancers"))
@@ -99,11 +109,25 @@ def run_step(step: Callable[..., None], context: UpgradeContext, node: str) -> N
     step(context, context.before.node(node), lambda _: None)
 
 
-def test_stacked_etcd_upgrade_transfers_leadership_first(
-    actions: list[str], tmp_path: Path
-) -> None:
+def test_stacked_etcd_is_upgraded_with_the_control_plane(actions, tmp_path):
     run_step(node_steps.upgrade_etcd, upgrade_context("3-master", tmp_path), "m2")
-    assert actions == ["move leader", "upgrade etcd on lab-m2", "verify ETCD"]
+    assert actions == [
+        "move leader", "stop kubelet", "upgrade etcd,control_plane on lab-m2", "start kubelet",
+        "static pods", "balancers", "leases", "verify APISERVER ETCD KCM SCHEDULER",
+    ]  # fmt: skip
+
+
+@pytest.mark.parametrize(("release", "restarts"), [(OLD, True), (DEFAULT, False)])
+def test_repeated_step_does_not_stop_an_upgraded_control_plane(
+    tmp_path, monkeypatch, release, restarts
+):
+    manifest = tmp_path / "kube-apiserver.yaml"
+    manifest.write_text(f"    image: registry.k8s.io/kube-apiserver:{release}\n")
+    monkeypatch.setattr(node_steps, "_API_SERVER_MANIFEST", manifest)
+    monkeypatch.setattr(pods_and_units, "remove_script", lambda *names: f"echo {names[-1]}; false")
+    pause = node_steps._kubelet_pause(upgrade_context("3-master", tmp_path).after, with_etcd=True)
+    output = subprocess.check_output(["sh", "-euc", pause.inject], text=True)
+    assert output == ("etcd\n" if restarts else "")
 
 
 def test_external_etcd_upgrade_installs_the_binary_and_restarts_the_unit(
@@ -114,12 +138,11 @@ def test_external_etcd_upgrade_installs_the_binary_and_restarts_the_unit(
 
 
 def test_control_plane_is_verified_after_it_rejoins_the_load_balancer(actions, tmp_path):
-    run_step(node_steps.upgrade_control_plane, upgrade_context("3-master", tmp_path), "m1")
+    run_step(node_steps.upgrade_control_plane, upgrade_context("1-master-3-etcd", tmp_path), "m1")
     assert actions == [
-        "upgrade control_plane on lab-m1",
-        "balancers",
-        "verify APISERVER KCM SCHEDULER",
-    ]
+        "stop kubelet", "upgrade control_plane on lab-m1", "start kubelet",
+        "static pods", "balancers", "leases", "verify APISERVER KCM SCHEDULER",
+    ]  # fmt: skip
 
 
 def test_kubelet_upgrade_drains_installs_and_uncordons(actions: list[str], tmp_path: Path) -> None:
@@ -130,7 +153,7 @@ def test_kubelet_upgrade_drains_installs_and_uncordons(actions: list[str], tmp_p
     actions.clear()
     run_step(node_steps.upgrade_kubelet, context, "m1")
     assert actions[:2] == ["drain", "move leader"]
-    assert actions[5:9] == ["wait", "static pods", "balancers", "uncordon"]
+    assert actions[5:10] == ["wait", "static pods", "balancers", "leases", "uncordon"]
 
 
 @pytest.mark.parametrize(
@@ -187,7 +210,7 @@ def test_upgrade_continues_if_a_failed_check_recovers(actions, tmp_path, monkeyp
     outcomes = iter([[row], [row], []])
     monkeypatch.setattr(FakeReport, "failed", property(lambda _: next(outcomes)))
     run_step(node_steps.upgrade_etcd, upgrade_context("1-node", tmp_path), "m1")
-    assert actions.count("verify ETCD") == 3
+    assert actions.count("verify APISERVER ETCD KCM SCHEDULER") == 3
 
 
 def test_upgrade_reports_the_last_node_status_if_the_kubelet_times_out(

@@ -40,8 +40,7 @@ def test_upgrade_step_order_follows_kubeadm() -> None:
     assert ids("3-master-1-worker") == [
         *(f"bring:{n}" for n in (*masters, "w1")),
         "snapshot",
-        *(f"etcd:{n}" for n in masters),
-        *(f"{kind}:{n}" for n in masters for kind in ("kube-apiserver", "controllers")),
+        *(f"{kind}:{n}" for n in masters for kind in ("etcd", "kube-apiserver", "controllers")),
         *(f"node:{n}" for n in (*masters, "w1")),
         "add-ons",
         "settle",

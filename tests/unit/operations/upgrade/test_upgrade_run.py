@@ -139,8 +139,9 @@ def world(monkeypatch: pytest.MonkeyPatch) -> World:
 def expected_actions(topology: Topology) -> list[str]:
     """Return the expected log of a complete upgrade."""
     planned = steps(topology, TARGET)
-    # The action for a node's API server also upgrades its controllers.
-    actions = [s.id for s in planned if s.kind not in {StepKind.CONTROLLERS, StepKind.VERIFY}]
+    # The action for a stacked etcd member also upgrades its node's control plane.
+    included = {StepKind.API_SERVER, StepKind.CONTROLLERS}
+    actions = [s.id for s in planned if s.kind not in {*included, StepKind.VERIFY}]
     return [*actions, f"verify {DEFAULT}"]
 
 
@@ -250,7 +251,7 @@ def test_upgrade_copies_to_all_nodes_concurrently(world):
 
 
 def test_upgrade_records_the_controllers_with_their_api_server(world):
-    world.interrupt_at = "kube-apiserver:m2"
+    world.interrupt_at = "etcd:m2"
     with pytest.raises(KeyboardInterrupt):
         world.upgrade()
     assert Record.load(world.topology).done[-2:] == ["kube-apiserver:m1", "controllers:m1"]
@@ -259,7 +260,8 @@ def test_upgrade_records_the_controllers_with_their_api_server(world):
 def test_upgrade_resumes_a_record_that_ends_between_an_api_server_and_its_controllers(world):
     """Earlier releases ran these steps separately."""
     ids = [step.id for step in steps(world.topology, TARGET)]
-    Record(DEFAULT, ids[: ids.index("controllers:m1")], [], "/before.db").save(world.topology)
+    done = [*ids[: ids.index("controllers:m1")], "etcd:m2", "etcd:m3"]
+    Record(DEFAULT, done, [], "/before.db").save(world.topology)
     world.upgrade()
     assert world.actions[:2] == ["controllers:m1", "kube-apiserver:m2"]
 

@@ -10,7 +10,11 @@ from __future__ import annotations
 import time
 from pathlib import Path
 
-from ansible_collections.labtool.node.plugins.module_utils.deployment import commands, kubelet
+from ansible_collections.labtool.node.plugins.module_utils.deployment import (
+    commands,
+    kubelet,
+    systemd,
+)
 from ansible_collections.labtool.node.plugins.module_utils.deployment.files import MANIFESTS
 
 CGROUPS = Path("/sys/fs/cgroup")
@@ -33,8 +37,9 @@ def stop(paths: list[str]) -> bool:
     manifests = [Path(path) for path in paths if Path(path).parent == MANIFESTS]
     names = [path.stem for path in manifests if path.exists()]
     if names and kubelet.can_query() and not kubelet.has_synced():
+        was_active = systemd.is_active("kubelet.service")
         _stop_kubelet_and_remove(names)
-        return True
+        return was_active
     cgroups = [cgroup for name in names for cgroup in _pod_cgroups(name)]
     for path in manifests:
         path.unlink(missing_ok=True)
