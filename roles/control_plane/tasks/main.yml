@@ -22,9 +22,11 @@
         health: >-
           https://{{ lab.spec.extra_args.controller_manager.get('bind-address', lab.loopback) | labtool.node.in_url
           }}:{{ lab.spec.extra_args.controller_manager.get('secure-port', 10257) }}/healthz
+        skip_backoff: true
       - name: kube-scheduler
         health: >-
           https://{{ lab.spec.extra_args.scheduler.get('bind-address', lab.loopback) | labtool.node.in_url
           }}:{{ lab.spec.extra_args.scheduler.get('secure-port', 10259) }}/healthz
+        skip_backoff: true
   when: groups['changing'] is defined
   tags: existing

@@ -298,6 +298,26 @@ def test_wait_static_pods_can_skip_a_pod_that_a_later_role_corrects(
     )
 
 
+@pytest.mark.parametrize(
+    ("state", "restarts"),
+    [
+        ({"log": ["leaderelection lost"], "restarts": 1, "failing": False}, 1),
+        ({"log": ["leaderelection lost"], "restarts": 0, "failing": False}, 0),
+        ({"log": ["unknown flag"], "restarts": 1, "failing": True}, 0),
+        ({"log": [], "restarts": 1, "failing": False}, 0),
+    ],
+)
+def test_kubelet_restarts_once_to_end_the_backoff_after_a_temporary_error(
+    node, monkeypatch, state, restarts
+):
+    errors = iter(["not running"] * 3 + [""])
+    monkeypatch.setattr(wait_static_pods, "readiness_error", lambda *_: next(errors))
+    monkeypatch.setattr(wait_static_pods, "POLL_SECONDS", 0)
+    monkeypatch.setattr(crash_loops, "check", lambda _, names, to: to.update({names[1]: state}))
+    run(wait_static_pods, node, pods=[{"name": "kube-scheduler", "skip_backoff": True}], timeout=60)
+    assert node.ran.count(["systemctl", "restart", "kubelet.service"]) == restarts
+
+
 @pytest.mark.usefixtures("_no_crash_delay")
 @pytest.mark.parametrize("fixed", ["manifests/kube-apiserver.yaml", "policy.yaml"])
 def test_crashes_before_a_fix_are_not_a_crash_loop(

@@ -24,6 +24,8 @@ description:
   - Waits until each pod runs from its current manifest and is healthy. Use it for rolling updates.
   - Fails immediately, with the last log lines, if a container keeps crashing.
   - Does not wait for a pod that has C(skip_if_failing) and rejects its configuration.
+  - Restarts the kubelet once if a pod has C(skip_backoff), and backs off after a temporary error.
+    A leader exits if it loses its Lease while the API server restarts.
 author: the labtool authors
 options:
   pods:
@@ -119,11 +121,17 @@ def wait_for(module: AnsibleModule, pod: dict[str, Any], deadline: float) -> boo
     """Return whether a pod needed a wait. Fail the module on a crash loop or at the deadline."""
     name, had_to_wait = pod["name"], False
     states: dict[str, Any] = {}  # `crash_loops.check` records each component's exits here
+    can_skip_backoff = pod.get("skip_backoff")
     while reason := readiness_error(module, pod):
         had_to_wait = True
         crash_loops.check(module, ["kubelet", name], states)
-        if pod.get("skip_if_failing") and states.get(name, {}).get("failing"):
+        state = states.get(name, {})
+        if pod.get("skip_if_failing") and state.get("failing"):
             break
+        # Only an exited container has a log. Its first restart is not delayed.
+        if can_skip_backoff and state.get("log") and state["restarts"] and not state["failing"]:
+            module.run_command(["systemctl", "restart", "kubelet.service"])
+            can_skip_backoff = False
         if time.monotonic() > deadline:
             module.fail_json(
                 msg=f"timed out waiting for static pod {name}: {reason}",
