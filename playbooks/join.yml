@@ -9,13 +9,7 @@
   any_errors_fatal: true
   tasks:
     - name: Prepare the node
-      ansible.builtin.import_role:
-        name: node
-        rolespec_validate: false
-      when: node.role == 'master'
-
-    - name: Start the container runtime
-      ansible.builtin.import_tasks: tasks/start_runtime.yml
+      ansible.builtin.import_tasks: tasks/prepare_node.yml
       when: node.role == 'master'
 
     - name: Install keys and certificates

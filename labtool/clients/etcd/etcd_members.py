@@ -7,6 +7,7 @@ fails to start never counts towards quorum. See https://etcd.io/docs/v3.6/learni
 from __future__ import annotations
 
 import json
+import time
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from http import HTTPStatus
@@ -29,6 +30,8 @@ from labtool.wait import poll
 SETTLE_SECONDS = 30.0
 SYNC_SECONDS = 180.0
 ELECTION_SECONDS = 15.0
+# A learner can be promoted before it serves clients, and until then a query would only time out.
+_STARTUP_SECONDS = 5
 _POLL_SECONDS = 0.5
 
 
@@ -132,18 +135,18 @@ class Etcd:
         member = self.find_member(node)
         if member is None:
             raise LabtoolError(f"{node.name} is not in the etcd member list")
+        query_lag_at = time.monotonic() + _STARTUP_SECONDS
         for _ in poll(seconds, every=_POLL_SECONDS):
             result = self._run(self._query_nodes, "member", "promote", member.id)
             error = result["err"].strip()
             if not result["code"] or error_messages.already_applied("member promote", error):
                 return
-            lag = self._lag(node)
-            on_progress(lag)
+            on_progress(self._lag(node) if time.monotonic() > query_lag_at else "")
             still_syncing = error_messages.LEARNER_NOT_IN_SYNC in error
             if not (still_syncing or error_messages.is_transient(error)):
                 raise LabtoolError(f"failed to promote etcd member {node.name}", cause=error)
         raise WaitTimeoutError(
-            f"etcd member {node.name} did not catch up within {seconds:.0f} s: {lag}",
+            f"etcd member {node.name} did not catch up within {seconds:.0f} s: {self._lag(node)}",
             cause=error,
             next_step="run the same command again to resume; use --timeout to wait longer",
         )

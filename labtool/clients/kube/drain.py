@@ -25,7 +25,7 @@ from labtool.wait import poll
 
 DRAIN_SECONDS = 120.0
 _MIRROR = "kubernetes.io/config.mirror"
-_POLL_SECONDS = 1.0
+_POLL_SECONDS = 0.3
 
 
 @dataclass(frozen=True, slots=True)

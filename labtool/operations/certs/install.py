@@ -10,7 +10,9 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass
+from functools import partial
 
+from labtool import parallel
 from labtool.clients.kube import readiness
 from labtool.clients.nodes.probe_client import run_probe_jobs
 from labtool.clients.nodes.probe_job import ADMIN, web
@@ -104,9 +106,8 @@ def restart_stale(
     topology: Topology, provider: Provider, report: Callable[[str], None], *, wait_for_ready: bool
 ) -> None:
     """Restart the components that still use a replaced file, one node at a time."""
-    store = lab.pki_store(topology)
-    for node in topology.nodes:
-        observed = inspect_node(provider, store, topology, node)
+    inspect = partial(inspect_node, provider, lab.pki_store(topology), topology)
+    for node, observed in zip(topology.nodes, parallel.each(inspect, topology.nodes), strict=True):
         report(node.name)
         Restart(provider, topology, node, wait_for_ready).components(observed.stale, report)
 

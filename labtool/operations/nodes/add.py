@@ -195,7 +195,7 @@ def _join_etcd(context: ChangeContext, topology: Topology, node: Node) -> None:
     if progress is JoinState.NEW:
         etcd.add_learner(node)
     if progress is not JoinState.VOTER:
-        run_playbook(context, "join", topology, [node])
+        run_playbook(context, "add", topology, [node])
     promote(context, etcd, topology, node)
 
 

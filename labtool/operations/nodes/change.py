@@ -11,6 +11,7 @@ from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, replace
 from typing import Any
 
+from labtool import parallel
 from labtool.clients.etcd.etcd_members import SYNC_SECONDS
 from labtool.console import Console
 from labtool.errors import LabBusyError
@@ -96,7 +97,7 @@ def run_playbook(
     with context.console.step(title) as step:
         playbook = Playbook(name, state, limit=[n.machine for n in nodes])
         # A joining member starts from labtool's configuration, whatever its node had before.
-        playbook.start(overwrite=name == "join")
+        playbook.start(overwrite=name in {"add", "join"})
         outcome = playbook.follow(step.update)
         step.update(f"{len(outcome.changed)} changed")
     return outcome
@@ -127,18 +128,17 @@ def converge(
             f"{', '.join(down)} is not running; to update it, run the original `labtool create` "
             "command again"
         )
+    # A control-plane node that has joined etcd is already starting, so it registers meanwhile.
+    joined = [node for node in new_nodes if node.joins and node.role is Role.MASTER]
+    admissions = [parallel.start(_admit, context, topology, node, user_settings) for node in joined]
     outcome = run_playbook(context, "create", topology, reachable.nodes)
+    for admission in admissions:
+        admission.result()
     record.update_after_change(topology)
     if outcome.rekeyed - {n.machine for n in new_nodes}:
         cert_install.load_new_certificates(reachable, context.provider, context.console)
     for node in new_nodes:
-        if node.joins and node.role is Role.MASTER:
-            # This kubelet was started to run etcd, before its API server existed, so its retry
-            # backoff has grown to 30 s. Restart it, but only after the node is registered:
-            # otherwise it would not admit any of its static pods.
-            node_objects.wait_registered(topology, node.name)
-            context.provider.execute(topology, node, ["systemctl", "restart", "kubelet"])
-        if user_settings:
+        if user_settings and node not in joined:
             node_objects.restore_user_settings(topology, node.name, user_settings)
     if new_nodes and topology.spec.nodes:
         labels_and_taints.apply(topology)
@@ -153,3 +153,19 @@ def converge(
     for node in new_nodes:
         if node.role is Role.MASTER:
             pods_and_units.wait_for_balancers(context.provider, reachable, node)
+
+
+def _admit(
+    context: ChangeContext, topology: Topology, node: Node, user_settings: Mapping[str, Any] | None
+) -> None:
+    """Taint a new control-plane node before it becomes Ready, and let it start its pods."""
+    node_objects.wait_registered(topology, node.name)
+    if user_settings:
+        node_objects.restore_user_settings(topology, node.name, user_settings)
+    elif topology.workers:
+        node_objects.set_control_plane_taint(topology, [node.name], on=True)
+    if topology.spec.nodes:
+        labels_and_taints.apply(topology)
+    # This kubelet started before its API server, so it is backing off. If it were restarted before
+    # the node is registered, it would not admit any of its static pods.
+    context.provider.execute(topology, node, ["systemctl", "restart", "kubelet"])

@@ -198,13 +198,17 @@ def lagging_learner(node: Node, errors: list[Result]) -> Responder:
     return answer
 
 
-def test_etcd_promote_reports_lag_until_the_learner_is_in_sync(
-    etcd: Callable[[Responder], Etcd], three_masters: Topology
-) -> None:
+@pytest.mark.parametrize(
+    ("startup", "reported"), [(0, "m3 has 500 of 2000 entries, 1500 behind (25 %)"), (600, "")]
+)
+def test_etcd_promote_reports_the_lag_once_the_learner_has_had_time_to_start(
+    etcd, three_masters, monkeypatch, startup, reported
+):
+    monkeypatch.setattr(etcd_members, "_STARTUP_SECONDS", startup)
     node, progress = three_masters.node("m3"), []
     cluster = cast("Any", etcd)(lagging_learner(node, [failure(BEHIND), failure(BEHIND)]), but="m3")
     cluster.promote(node, 60, progress.append)
-    assert progress == ["m3 has 500 of 2000 entries, 1500 behind (25 %)"] * 2
+    assert progress == [reported] * 2
 
 
 def test_etcd_promote_times_out_with_the_lag_and_fails_fast_on_other_errors(

@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from contextlib import nullcontext
 from dataclasses import dataclass, field, replace
+from functools import partial
+from types import SimpleNamespace
 from typing import cast
 
 import pytest
@@ -178,14 +180,14 @@ def world(monkeypatch: pytest.MonkeyPatch) -> World:
         work: ChangeContext, name: str, topology: Topology, nodes: Sequence[Node]
     ) -> PlaybookResult:
         del work, topology
-        if name == "join":
+        if name in {"add", "join"}:
             state.data |= {n.name for n in nodes}
             state.members = [
                 replace(m, name=n.name) if m.peer == peer_url(n) else m
                 for m in state.members
                 for n in nodes
             ]
-        state.record(f"{name} {' '.join(n.name for n in nodes)}")
+        state.record(f"{name.replace('add', 'join')} {' '.join(n.name for n in nodes)}")
         return PlaybookResult()
 
     def drained(topology: Topology, name: str, *_: object) -> list[str]:
@@ -197,6 +199,10 @@ def world(monkeypatch: pytest.MonkeyPatch) -> World:
         monkeypatch.setattr(module, "run_playbook", play)
     for module in (add, remove, member_replace):
         monkeypatch.setattr(module, "Etcd", FakeEtcd)
+    # Run background work when its result is needed, so that the order of the actions is fixed.
+    monkeypatch.setattr(
+        change, "parallel", SimpleNamespace(start=lambda *a: SimpleNamespace(result=partial(*a)))
+    )
     monkeypatch.setattr(power, "wait_ready", lambda *_: state.record("ready"))
     monkeypatch.setattr(inspection, "restore_settings", lambda *_: None)
     monkeypatch.setattr(change.keys, "collect", lambda *_, **__: None)
@@ -255,6 +261,13 @@ def test_new_master_joins_as_an_etcd_learner_before_other_nodes_are_updated(worl
     ]  # fmt: skip
     assert names(topology) == ["lb1", "m1", "m2", "m3", "m4"]
     assert journal.read(topology) is None
+
+
+def test_new_master_is_tainted_before_its_kubelet_starts_pods(world):
+    topology = saved_lab("3-master-1-worker")
+    world.reset(topology)
+    add.add(topology, change_context(world), Role.MASTER, 1)
+    assert world.actions[-4:-2] == ["taint masters", "kubelet of m4 restarted"]
 
 
 def test_two_masters_join_sequentially_and_the_lab_is_reconfigured_once(world: World) -> None:
