@@ -33,8 +33,8 @@ _SYSTEM_NAMESPACES = tuple(
     dict.fromkeys(c.where.split("/")[0] for c in COMPONENTS if c.runs_as in workloads.PLURALS)
 )
 _RESTARTED_AT = "kubectl.kubernetes.io/restartedAt"
-# These DaemonSets only program the kernel, which keeps forwarding traffic while they restart.
-_RESTARTED_TOGETHER = ("kube-proxy", "flannel")
+# Each of these pods serves only its own node, whose established connections survive a restart.
+_RESTARTED_TOGETHER = ("kube-proxy", "flannel", "kube-network-policies")
 
 
 def wait_for_root_ca(topology: Topology, store: Store, on_progress: Callable[[str], None]) -> None:
@@ -79,8 +79,8 @@ def restart(
     """Restart the workloads in the system namespaces, like `kubectl rollout restart`.
 
     The user's workloads in those namespaces are restarted too. Only the lab's own are waited for,
-    because the user's may never have been ready. kube-proxy and Flannel restart on all nodes at
-    once.
+    because the user's may never have been ready. `_RESTARTED_TOGETHER` restart on all nodes
+    at once.
 
     Args:
         topology: the lab.

@@ -287,7 +287,7 @@ def _stop_and_snapshot_newest(steps: RestoreSteps, file: Path, console: Console)
     """
     with console.step("Stop the control plane and etcd"):
         steps.stop_control_plane()
-        steps.stop_etcd()
+        steps.stop_etcd(graceful=True)
     positions = {}
     newest = ""
     for node, client, status in _replay(steps, steps.topology.etcd_members, console):

@@ -332,7 +332,7 @@ def _replace_data(steps: RestoreSteps, plan: RestoreState, console: Console) -> 
     with console.step("Stop API servers, controllers and schedulers"):
         steps.stop_control_plane()
     with console.step("Stop etcd on every member"):
-        steps.stop_etcd()
+        steps.stop_etcd(graceful=False)
     with console.step("Restore the data on every member") as step:
         steps.send(plan, plans.snapshot_path(steps.topology))
         steps.install(plan)

@@ -126,10 +126,15 @@ class RestoreSteps:
         """Kill the API servers, controller managers and schedulers, whose writes are discarded."""
         self._on_each(self.topology.masters, _stop_script(*CONTROL_PLANE, graceful=False))
 
-    def stop_etcd(self) -> None:
-        """Stop every member, and wait until its process has exited."""
+    def stop_etcd(self, *, graceful: bool) -> None:
+        """Stop every member, and wait until its process has exited.
+
+        A graceful leader waits in vain for a successor, but also writes its latest commit index.
+        """
         seconds = _STOP_SECONDS * self.topology.patience
-        script = "systemctl stop etcd\n" if self.topology.etcd_external else _stop_script("etcd")
+        script = _stop_script("etcd", graceful=graceful)
+        if self.topology.etcd_external:
+            script = "systemctl stop etcd\n"
         self._on_each(self.topology.etcd_members, script + _WAIT_FOR_EXIT.format(seconds=seconds))
 
     def start_etcd(self) -> None:

@@ -113,7 +113,7 @@ class FakeSteps:
 
     def __getattr__(self, name: str) -> Callable[..., None]:
         """Return a function that records the step's name."""
-        return lambda *_: self.world.record(name.replace("_", " "))
+        return lambda *_, **__: self.world.record(name.replace("_", " "))
 
     def fetch_data(self, node: Node, directory: Path) -> bool:
         """Leave the node's name in the directory, for the fake of `standalone.serving`."""
@@ -703,7 +703,7 @@ def recording_steps(
 
 def test_stacked_etcd_members_are_stopped_by_moving_their_manifests() -> None:
     steps, provider = recording_steps("3-master-1-worker")
-    steps.stop_etcd()
+    steps.stop_etcd(graceful=True)
     assert sorted(name for name, _ in provider.ran) == ["m1", "m2", "m3"]
     script = provider.ran[0][1]
     assert "for name in etcd;" in script
@@ -711,11 +711,12 @@ def test_stacked_etcd_members_are_stopped_by_moving_their_manifests() -> None:
     assert script.startswith("systemctl stop kubelet\n")
 
 
-def test_etcd_restore_gives_a_grace_period_to_etcd_but_not_to_the_api_servers() -> None:
+def test_only_etcd_can_get_a_grace_period_before_a_restore() -> None:
     steps, provider = recording_steps("1-node")
     steps.stop_control_plane()
-    steps.stop_etcd()
-    assert ["crictl stop" in script for _, script in provider.ran] == [False, True]
+    steps.stop_etcd(graceful=True)
+    steps.stop_etcd(graceful=False)
+    assert ["crictl stop" in script for _, script in provider.ran] == [False, True, False]
     assert all("crictl rmp -f" in script for _, script in provider.ran)
 
 
@@ -729,7 +730,7 @@ def test_starting_etcd_also_starts_the_kubelet() -> None:
 
 def test_external_etcd_members_are_stopped_and_started_as_units() -> None:
     restore_runner, provider = recording_steps("1-master-3-etcd")
-    restore_runner.stop_etcd()
+    restore_runner.stop_etcd(graceful=True)
     assert sorted(name for name, _ in provider.ran) == ["e1", "e2", "e3"]
     assert provider.ran[0][1].startswith("systemctl stop etcd")
     provider.ran.clear()
