@@ -33,7 +33,7 @@ def stale(topology: Topology, api: Api, restarted: Restarted) -> list[str]:
     }
     heartbeats = {n: leases.get(("kube-node-lease", n)) for n in sorted(restarted.nodes)}
     silent = [name for name, lease in heartbeats.items() if not _renewed(lease, restarted.since)]
-    if silent:
+    if silent and restarted.kubelets:
         return [f"the heartbeat of {', '.join(silent)}"]
     leaderless = [
         n for n in ELECTED if not _renewed(leases.get(("kube-system", n)), restarted.since)

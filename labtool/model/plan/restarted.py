@@ -19,12 +19,14 @@ class Restarted:
 
     Attributes:
         pods: whether all of their pods were restarted, rather than only the control plane.
+        kubelets: whether their kubelets were restarted. Others send a heartbeat only every 10 s.
         wake: restarts the named node's kubelet the first time it is called for that node.
     """
 
     nodes: frozenset[str] = frozenset()
     since: dt.datetime = _EPOCH
     pods: bool = True
+    kubelets: bool = True
     wake: Callable[[str], object] | None = None
 
     @classmethod

@@ -10,6 +10,7 @@ makes the next reset a full load. A quick reset calls `connect` and `read`.
 
 from __future__ import annotations
 
+import datetime as dt
 import json
 import re
 from collections.abc import Callable, Collection, Iterator, Mapping
@@ -23,7 +24,7 @@ from labtool.clients.etcd import target
 from labtool.clients.etcd.client import Client
 from labtool.clients.kube import json_client
 from labtool.clients.kube.json_client import Api, runtime_uid
-from labtool.clients.kube.workloads import TERMINAL_PHASES
+from labtool.clients.kube.workloads import TERMINAL_PHASES, parse_time
 from labtool.clients.nodes.remote_call import json_of
 from labtool.console import Console
 from labtool.diagnosis.workloads.link import is_true
@@ -47,6 +48,8 @@ _FILE = "checkpoint.json"
 _ATTEMPTS = 4
 # If the kubelet fails to create a mirror pod, it tries again once the pod's probes succeed.
 _MIRROR_POD_SECONDS = 45
+# A namespace that has been terminating for longer than this is probably stuck.
+_NAMESPACE_SECONDS = 15
 # How long the user's pods may take to start after a load, which does not wait for them.
 _POD_SECONDS = 20
 # The keys that a restart of the nodes changes, such as /registry/leases/kube-node-lease/m1.
@@ -304,12 +307,29 @@ def _store(
 def _record(connection: Connection, console: Console, pod_seconds: float) -> Checkpoint | None:
     with console.step("Record a checkpoint for quick resets") as step:
         try:
+            _wait_for_deleted_namespaces(connection, step.update)
             _wait_for_mirror_pods(connection, step.update)
             step.update("")
             return _observe_settled(connection, pod_seconds * connection.topology.patience)
         except LabtoolError as error:
             step.update(f"skipped, because {error.what}")
     return None
+
+
+def _wait_for_deleted_namespaces(connection: Connection, report: Callable[[str], None]) -> None:
+    """Wait for namespaces that were just deleted, such as by `verify` or a scenario's reset.
+
+    They would otherwise vanish during the save, and make the first quick reset a full load.
+    """
+    seconds = _NAMESPACE_SECONDS * connection.topology.patience
+    recently = dt.datetime.now(dt.UTC) - dt.timedelta(seconds=seconds)
+    for _ in poll(seconds, every=0.5):
+        namespaces = [item["metadata"] for item in connection.api.objects("v1", "namespaces")]
+        deleted = {item["name"]: parse_time(item.get("deletionTimestamp")) for item in namespaces}
+        terminating = [name for name, time in deleted.items() if time and time > recently]
+        if not terminating:
+            return
+        report(f"namespace {terminating[0]} is terminating")
 
 
 def _wait_for_mirror_pods(connection: Connection, report: Callable[[str], None]) -> None:

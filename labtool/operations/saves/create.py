@@ -96,7 +96,8 @@ def save_lab(topology: Topology, console: Console, name: str, *, replace: bool) 
 def _wait_for_leaders(topology: Topology, console: Console) -> None:
     """Wait until the controllers work again. The save is complete, so a timeout only warns."""
     now = dt.datetime.now(dt.UTC)
-    resumed = Restarted(frozenset(node.name for node in topology.masters), now, pods=False)
+    masters = frozenset(node.name for node in topology.masters)
+    resumed = Restarted(masters, now, pods=False, kubelets=False)
     try:
         power.wait_ready(topology, console, resumed)
     except WaitTimeoutError as error:

@@ -96,6 +96,14 @@ def test_readiness_treats_status_from_before_restart_as_stale(
     assert bool(stale) is bool(missing)
 
 
+def test_heartbeat_is_not_awaited_from_a_kubelet_that_kept_running(three_masters):
+    resumed = Restarted(RESTARTED.nodes, RESTARTED.since, pods=False, kubelets=False)
+    assert stale_state.stale(three_masters, server([]).client(), resumed) == [
+        "a kube-controller-manager leader"
+    ]
+    assert stale_state.stale(three_masters, server(LEADER_LEASES).client(), resumed) == []
+
+
 @pytest.mark.parametrize(
     "ignored",
     [

@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
+import datetime as dt
 import json
+from types import SimpleNamespace
 
 import pytest
 
+from labtool.operations.saves import checkpoint
 from labtool.operations.saves.checkpoint import Checkpoint, unexpected
 from labtool.operations.saves.stored_objects import Objects
+from tests.fakes.kube_api import StoredApi
 
 FILE, RULE = "file /opt/a on m1", "firewall table ip filter chain INPUT: drop on m1"
 LAMP, LEASE = "/registry/example.test/lamps/a", "/registry/leases/default/a"
@@ -65,3 +69,24 @@ def test_pod_that_every_load_replaces_is_accepted_but_another_change_is_not():
     previous = recorded({first: {}}, unproven=reasons)
     assert unexpected(previous, recorded({second: {}})) == []
     assert unexpected(previous, recorded({second: {}}, {FILE: "1"})) == [FILE]
+
+
+def test_checkpoint_waits_for_a_deleted_namespace_unless_it_is_stuck(three_masters):
+    def namespace(name, seconds):
+        deleted = dt.datetime.now(dt.UTC) - dt.timedelta(seconds=seconds)
+        return {"metadata": {"name": name, "deletionTimestamp": deleted.isoformat()}}
+
+    namespaces = [
+        {"metadata": {"name": "default"}},
+        namespace("stuck", 600),
+        namespace("shop", -60),
+    ]
+    server, reports = StoredApi(namespaces=namespaces), []
+    connection = SimpleNamespace(topology=three_masters, api=server.client())
+
+    def report(text):
+        reports.append(text)
+        connection.api.delete("/api/v1/namespaces/shop")
+
+    checkpoint._wait_for_deleted_namespaces(connection, report)
+    assert reports == ["namespace shop is terminating"]
