@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+import datetime as dt
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
@@ -18,7 +19,9 @@ from labtool.diagnosis.facts.setup import Setup
 from labtool.diagnosis.render.shell.script import Logins
 from labtool.errors import LabtoolError, UsageError
 from labtool.model.plan import subnets
+from labtool.model.plan.components import ELECTED
 from labtool.model.plan.node import API_PORT, Node
+from labtool.model.plan.restarted import Restarted
 from labtool.model.plan.topology import Topology
 from labtool.model.spec import versions
 from labtool.model.spec.lab_spec import LabSpec
@@ -189,7 +192,7 @@ class _Copier:
                     lambda node: node_files.install(self._provider, copy, node, changes[node]),
                     changes,
                 )
-            self._wait_for_cluster(api)
+            self._wait_for_cluster(api, changes)
             with console.step("Copy the workloads and policies"):
                 objects.copy_workloads()
                 if unready := _wait_for_stand_ins(api, copy):
@@ -248,10 +251,13 @@ class _Copier:
             argv = images.alias(self._copy.versions, name, image)
             self._provider.execute(self._copy, node, argv).require(f"cannot tag {image}")
 
-    def _wait_for_cluster(self, api: Api) -> None:
+    def _wait_for_cluster(self, api: Api, changes: Mapping[Node, Changes]) -> None:
         copy = self._copy
         watch = CrashWatch(copy, self._provider, COMPONENTS)
-        power.wait_ready(copy, self._console, None, watch.check)
+        # The wait releases the Leases of these nodes' leaders, which would last another 15 s.
+        nodes = frozenset(n.name for n, own in changes.items() if own.static_pods >= {*ELECTED})
+        restarted = Restarted(nodes, dt.datetime.now(dt.UTC), pods=False, kubelets=False)
+        power.wait_ready(copy, self._console, restarted, watch.check)
         stock.wait_until_usable(copy, self._provider, self._console, watch.check)
         _approve_serving_certificates(api)
         blank.connect(copy, self._provider)
