@@ -8,7 +8,7 @@ import subprocess
 import sys
 import time
 from collections import defaultdict
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Container, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 
@@ -45,11 +45,11 @@ class Measurement:
         return "\n".join([*steps, f"{'':>12}CPU seconds: {cpu}"])
 
 
-def labtool(*arguments: str) -> subprocess.CompletedProcess[str]:
-    """Run a labtool command, and exit if it fails."""
+def labtool(*arguments: str, exit_codes: Container[int] = (0,)) -> subprocess.CompletedProcess[str]:
+    """Run a labtool command, and exit if it has another exit code."""
     argv = [sys.executable, "-m", "labtool", *arguments]
     result = subprocess.run(argv, input="", capture_output=True, text=True, check=False)
-    if result.returncode:
+    if result.returncode not in exit_codes:
         sys.exit(f"labtool {arguments[0]} failed:\n{result.stdout}{result.stderr}")
     return result
 
@@ -63,7 +63,7 @@ def temporary_lab(name: str) -> Iterator[None]:
         yield
     finally:
         if name in lab.directory_names():
-            labtool("delete", name, "--yes")
+            labtool("delete", name, "--yes", "--delete-saves")
 
 
 def measure(action: Callable[[], str | None]) -> Measurement:
