@@ -4,6 +4,7 @@ Each fault is tied to a transient systemd unit on the node. When the unit stops 
 (labtool stops it, it expires, or the node shuts down), it runs the revert script. If a drill is
 killed, the lab therefore recovers within MARGIN_SECONDS, or at once on the next labtool command.
 The faults of a VM's hardware have no such unit, so only the next command reverts them.
+An upgrade stops a kubelet in the same way.
 """
 
 from __future__ import annotations

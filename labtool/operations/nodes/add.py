@@ -32,6 +32,10 @@ from labtool.operations.nodes.change import (
 from labtool.operations.nodes.journal import NodeChange, Verb
 from labtool.preflight import inspection, resource_checks
 from labtool.provision.host import engine
+from labtool.wait import poll
+
+# A member that has caught up through a snapshot serves clients only after a 7 s timeout.
+_SERVING_SECONDS = 30
 
 
 class JoinState(Enum):
@@ -142,6 +146,8 @@ def join_nodes(
         # `joins` is the `--initial-cluster` value of a node that adds an etcd member.
         if node.joins:
             _join_etcd(context, partial, node)
+            if partial is not target:
+                _wait_until_serving(context, partial, node)
     new_nodes = [node for _, node in joining]
     _ensure_containers(context, target, new_nodes)
     converge(context, target, new_nodes, user_settings)
@@ -197,6 +203,14 @@ def _join_etcd(context: ChangeContext, topology: Topology, node: Node) -> None:
     if progress is not JoinState.VOTER:
         run_playbook(context, "add", topology, [node])
     promote(context, etcd, topology, node)
+
+
+def _wait_until_serving(context: ChangeContext, topology: Topology, node: Node) -> None:
+    """Wait for a promoted member, as the next one needs it. That one's check reports a timeout."""
+    etcd = Etcd(context.provider, topology, exclude=node.name)
+    for _ in poll(_SERVING_SECONDS * topology.patience, every=0.5):
+        if node.name in etcd.alive(etcd.members()):
+            return
 
 
 def promote(context: ChangeContext, etcd: Etcd, topology: Topology, node: Node) -> None:

@@ -270,6 +270,21 @@ def test_new_master_is_tainted_before_its_kubelet_starts_pods(world):
     assert world.actions[-4:-2] == ["taint masters", "kubelet of m4 restarted"]
 
 
+def test_second_master_waits_until_the_first_one_serves(world, monkeypatch):
+    topology = saved_lab("3-master")
+    world.reset(topology)
+    world.dead = {"m4"}
+
+    def poll(*_, **__):
+        yield
+        world.dead = set()
+        yield
+
+    monkeypatch.setattr(add, "poll", poll)
+    add.add(topology, change_context(world), Role.MASTER, 2)
+    assert voters(world) == ["m1", "m2", "m3", "m4", "m5"]
+
+
 def test_two_masters_join_sequentially_and_the_lab_is_reconfigured_once(world: World) -> None:
     topology = saved_lab("3-master")
     world.reset(topology)
