@@ -258,13 +258,12 @@ def measure_labtool(rows: Collection[str]) -> Iterator[tuple[str, Measurement]]:
 
 def measure_baselines(rows: Collection[str]) -> Iterator[tuple[str, Measurement]]:
     """Measure the procedure of each row that has one."""
+    if not BASELINES_ON_STOCK_LAB.keys().isdisjoint(rows):
+        with temporary_lab(NAME):
+            labtool(*CREATE, "--stock")
+            yield from _in_order(BASELINES_ON_STOCK_LAB, rows)
     if "upgrade" in rows:
         yield "upgrade", upgrade_baseline()
-    if BASELINES_ON_STOCK_LAB.keys().isdisjoint(rows):
-        return
-    with temporary_lab(NAME):
-        labtool(*CREATE, "--stock")
-        yield from _in_order(BASELINES_ON_STOCK_LAB, rows)
 
 
 def _in_order(

@@ -33,8 +33,6 @@ _SYSTEM_NAMESPACES = tuple(
     dict.fromkeys(c.where.split("/")[0] for c in COMPONENTS if c.runs_as in workloads.PLURALS)
 )
 _RESTARTED_AT = "kubectl.kubernetes.io/restartedAt"
-# Each of these pods serves only its own node, whose established connections survive a restart.
-_RESTARTED_TOGETHER = ("kube-proxy", "flannel", "kube-network-policies")
 
 
 def wait_for_root_ca(topology: Topology, store: Store, on_progress: Callable[[str], None]) -> None:
@@ -79,8 +77,7 @@ def restart(
     """Restart the workloads in the system namespaces, like `kubectl rollout restart`.
 
     The user's workloads in those namespaces are restarted too. Only the lab's own are waited for,
-    because the user's may never have been ready. `_RESTARTED_TOGETHER` restart on all nodes
-    at once.
+    because the user's may never have been ready.
 
     Args:
         topology: the lab.
@@ -106,13 +103,18 @@ def restart(
 
 
 def _delete_outdated_daemons(topology: Topology, api: Api, restarted_at: str) -> None:
-    """Delete the pods of `_RESTARTED_TOGETHER` that a rolling update would replace one by one."""
+    """Delete the stateless network pods that a rolling update would replace one by one.
+
+    Each serves only its own node, whose established connections survive a restart.
+    """
+    plugin = () if topology.cni.has_own_state else topology.cni.components
+    stateless = {"kube-proxy", topology.policy_enforcer, *(component.name for component in plugin)}
 
     def is_current(pod: Json) -> bool:
         return bool(pod["metadata"].get("annotations", {}).get(_RESTARTED_AT) == restarted_at)
 
     for component in topology.components(topology.masters[0]):
-        if component.name not in _RESTARTED_TOGETHER:
+        if component.name not in stateless:
             continue
         namespace, _, name = component.where.split("/")
         daemon_set = api.find(resource_path("apps/v1", "daemonsets", namespace, name))

@@ -7,18 +7,24 @@ import pytest
 
 from tests.helpers.checkout import ROOT
 
+ONLY_MEMBER = "echo 1, started, m1, p, c, false"
+
 
 @pytest.mark.parametrize(
-    ("is_learner", "member_list", "expected"),
+    ("pidof", "is_learner", "member_list", "expected"),
     [
-        pytest.param("false", "echo 1, started, m1, p, c, false", "refuse 12\n", id="only member"),
-        pytest.param("true", "exit 1", "", id="learner"),
+        pytest.param("true", "false", ONLY_MEMBER, "refuse 12\n", id="only member"),
+        pytest.param("true", "true", "exit 1", "", id="learner"),
+        pytest.param("false", "false", ONLY_MEMBER, "", id="stopped"),
     ],
 )
-def test_only_a_single_member_rejects_connections(tmp_path, is_learner, member_list, expected):
+def test_only_a_single_member_rejects_connections(
+    tmp_path, pidof, is_learner, member_list, expected
+):
     status = f"""echo '"IsLearner" : {is_learner}'"""
     programs = {
         "etcdctl": f"if [ $1 = endpoint ]; then {status}; else {member_list}; fi",
+        "pidof": pidof,
         "etcd-begin": 'echo "$@"',
     }
     for name, script in programs.items():
