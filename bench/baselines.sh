@@ -48,6 +48,8 @@ is_stopped() {
 # Succeeds if the control plane runs in the pods that the kubelet derives from the manifests.
 runs_current_pods() {
   local wanted running
+  # A starting API server may deny the next request, and the kubelet would cache that for 30 s.
+  is_healthy kube-apiserver || return
   wanted=$(curl --silent --fail --insecure --noproxy '*' --max-time 3 "https://$ADDRESS:10250/pods" \
     --cert $PKI/apiserver-kubelet-client.crt --key $PKI/apiserver-kubelet-client.key |
     jq -c '[.items[].metadata | select(.labels.tier == "control-plane") |
