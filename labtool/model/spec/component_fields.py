@@ -49,13 +49,14 @@ KUBELET = _by_name(
     number="memoryThrottlingFactor",
     objects="reservedMemory shutdownGracePeriodByPodPriority",
     string="""
-        address authorization.mode clusterDomain configMapAndSecretChangeDetectionStrategy
-        containerLogMaxSize contentType cpuManagerPolicy hairpinMode healthzBindAddress
-        imagePullCredentialsVerificationPolicy imageServiceEndpoint kubeReservedCgroup
-        kubeletCgroups logging.format memoryManagerPolicy memoryReservationPolicy
+        address authorization.mode clientCertificateKeyAlgorithm clusterDomain
+        configMapAndSecretChangeDetectionStrategy containerLogMaxSize contentType cpuManagerPolicy
+        hairpinMode healthzBindAddress imagePullCredentialsVerificationPolicy imageServiceEndpoint
+        kubeReservedCgroup kubeletCgroups logging.format memoryManagerPolicy memoryReservationPolicy
         memorySwap.swapBehavior podCIDR podLogsDir reservedSystemCPUs resolvConf
-        showHiddenMetricsForVersion staticPodURL systemCgroups systemReservedCgroup tlsMinVersion
-        topologyManagerPolicy topologyManagerScope tracing.endpoint volumePluginDir
+        serverCertificateKeyAlgorithm showHiddenMetricsForVersion staticPodURL systemCgroups
+        systemReservedCgroup tlsMinVersion topologyManagerPolicy topologyManagerScope
+        tracing.endpoint volumePluginDir
     """,
 )
 

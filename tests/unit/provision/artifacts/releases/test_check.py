@@ -20,7 +20,7 @@ from labtool.provision.artifacts.releases.check import addresses
 from tests.fakes.loopback import Upstream, digest, record, serving
 
 # These are verified with upstream's checksum files. An update records the digests of a later patch.
-UNRECORDED = {("kubernetes", "v1.35.12"), ("kubernetes", "v1.36.8")}
+UNRECORDED = {("kubernetes", version) for version in ("v1.35.12", "v1.36.8", "v1.38.0")}
 
 
 def fake_binary(part: str, name: str) -> bytes:
