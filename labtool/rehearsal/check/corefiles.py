@@ -13,7 +13,7 @@ from labtool.diagnosis.facts.corefile import Directive
 from labtool.diagnosis.facts.setup import SYSTEM, Setup
 from labtool.diagnosis.workloads.labels import labels_of
 from labtool.model import Json
-from labtool.model.spec.versions import Versions, series
+from labtool.model.spec.versions import Versions, minor, series
 from labtool.rehearsal.check import differences
 from labtool.rehearsal.check.add_ons import is_managed
 from labtool.rehearsal.check.edits import value_at
@@ -22,6 +22,8 @@ from labtool.rehearsal.check.result import Finding, Gap, Outcomes, Severity
 DATA = Path(__file__).with_name("corefile_migration.json")
 _CONFIG_MAP = "configmap/kube-system/coredns"
 _IGNORE = "--ignore-preflight-errors=CoreDNSUnsupportedPlugins"
+# From this minor version, kubeadm migrates to the version in dns.imageTag instead of its default.
+_MIGRATES_TO_IMAGE_TAG = 38
 # The arguments that kubeadm writes in the places that a former default leaves open.
 _USUAL = {"forward": [".", "/etc/resolv.conf"], "proxy": [".", "/etc/resolv.conf"]}
 
@@ -55,13 +57,15 @@ def findings(setup: Setup, target: Versions, previous: Versions | None) -> Outco
     is_replaced = is_managed(setup.cluster_configuration, "coredns")
     pinned = value_at(setup.cluster_configuration, ("dns", "imageTag"))
     running = previous.coredns if previous and is_replaced and not pinned else _tag(deployments)
+    follows_tag = pinned and minor(target.kubernetes) >= _MIGRATES_TO_IMAGE_TAG
+    wanted = str(pinned) if follows_tag else target.coredns
     servers = corefile.parse(text)
     # kubeadm checks the Corefile even if it does not manage CoreDNS.
-    if running is not None and running.lstrip("v") != target.coredns.lstrip("v"):
-        if running.lstrip("v") in table["versions"].split():
+    if running is not None and running.lstrip("v") != wanted.lstrip("v"):
+        if _can_migrate(running, wanted, table["versions"].split()):
             yield from _unsupported(servers, table["plugins"], target.kubernetes)
         else:
-            yield _unknown_version(running, target)
+            yield _unknown_version(running, wanted, target.kubernetes)
     if is_replaced and not previous:
         yield from _reset(servers, table["defaults"])
 
@@ -74,13 +78,19 @@ def _tag(deployments: Sequence[Json]) -> str | None:
     return image and "".join(re.findall(r":([\w.-]+)$", image.partition("@")[0]))
 
 
-def _unknown_version(running: str, target: Versions) -> Finding:
+def _can_migrate(running: str, wanted: str, newest_first: list[str]) -> bool:
+    """Return whether kubeadm knows both versions, and the running one is earlier."""
+    first, last = running.lstrip("v"), wanted.lstrip("v")
+    return last in newest_first and first in newest_first[newest_first.index(last) :]
+
+
+def _unknown_version(running: str, wanted: str, kubernetes: str) -> Finding:
     return Finding(
         "upgrade-coredns-unknown",
         Severity.BLOCKER,
-        f"kubeadm {target.kubernetes} will stop, because it cannot migrate CoreDNS from the "
-        f"version {running or '(none)'} to {target.coredns}",
-        f"check that the Corefile works with CoreDNS {target.coredns}, and set that image tag in "
+        f"kubeadm {kubernetes} will stop, because it cannot migrate CoreDNS from the "
+        f"version {running or '(none)'} to {wanted}",
+        f"check that the Corefile works with CoreDNS {wanted}, and set that image tag in "
         "the Deployment coredns first",
         object="deployment/kube-system/coredns",
         field="image",

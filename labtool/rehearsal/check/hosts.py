@@ -20,8 +20,6 @@ from labtool.rehearsal.check.step import ENDPOINT_ANNOTATION, api_endpoint
 
 # Source: k8s.io/system-validators, validators/types_unix.go.
 _SUPPORTED_KERNEL = re.compile(r"5\.(4|10|15)|([6-9]|\d\d+)\.")
-# kubeadm announces the end of runtimes without the CRI method RuntimeConfig for this minor version.
-_WITHOUT_CONTAINERD_1 = 38
 _BACKUPS = "/etc/kubernetes/tmp"
 _MIB = 1 << 20
 
@@ -120,11 +118,11 @@ def systems(setup: Setup, version: str) -> Iterator[Finding]:
     for obj in setup.objects["nodes"]:
         runtime = str(value_at(obj, ("status", "nodeInfo", "containerRuntimeVersion")))
         if re.match(r"containerd://v?1\.", runtime) and minor(version) >= WITHOUT_CGROUP_V1:
-            has_ended = minor(version) >= _WITHOUT_CONTAINERD_1
+            # Upstream has postponed this several times, so an announced version is no blocker.
             yield Finding(
                 "upgrade-runtime-old",
-                Severity.BLOCKER if has_ended else Severity.WARNING,
-                f"from v1.{_WITHOUT_CONTAINERD_1}, the kubelet does not support {runtime}",
+                Severity.WARNING,
+                f"Kubernetes has announced the end of its support for {runtime}",
                 "upgrade containerd to version 2",
                 (name_of(obj),),
             )

@@ -26,14 +26,14 @@ def cluster():
     return Cluster()
 
 
-def result_of(cluster):
-    return Result.of("v1.36.8", [TARGET.kubernetes], check.observed(cluster.original(), [TARGET]))
+def result_of(cluster, steps=(TARGET,)):
+    names = [step.kubernetes for step in steps]
+    return Result.of("v1.36.8", names, check.observed(cluster.original(), steps))
 
 
-def findings(cluster):
-    return [
-        (item.id.removeprefix("upgrade-"), item.severity) for item in result_of(cluster).findings
-    ]
+def findings(cluster, steps=(TARGET,)):
+    items = result_of(cluster, steps).findings
+    return [(item.id.removeprefix("upgrade-"), item.severity) for item in items]
 
 
 def test_default_cluster_has_no_finding(cluster):
@@ -197,6 +197,13 @@ def test_old_kubelet_and_runtime_are_reported(cluster):
     assert findings(cluster)[0] == ("version-skew", BLOCKER)
 
 
+def test_containerd_1_does_not_block_kubernetes_1_38(cluster):
+    cluster.find("nodes", WORKER)["status"]["nodeInfo"]["containerRuntimeVersion"] = (
+        "containerd://1.7.27"
+    )
+    assert findings(cluster, [TARGET, versions.pinned("1.38")]) == [("runtime-old", WARNING)]
+
+
 def test_removed_api_is_reported_if_it_is_requested_or_stored(cluster):
     labels = {"group": "a.k8s.io", "version": "v1beta1", "resource": "things"}
     requests = [labels | {"removed_release": name} for name in ("1.37", "1.38")]
@@ -248,6 +255,25 @@ def test_kubeadm_must_know_the_version_of_coredns(cluster, tag, is_known):
     pod = cluster.find("deployments", "coredns")["spec"]["template"]["spec"]
     pod["containers"][0]["image"] = f"registry.k8s.io/coredns/coredns:{tag}"
     assert findings(cluster) == ([] if is_known else [("coredns-unknown", BLOCKER)])
+
+
+@pytest.mark.parametrize(
+    ("running", "tag", "minor", "is_blocked"),
+    [
+        ("v1.99.0", "v1.99.0", "1.37", True),
+        ("v1.99.0", "v1.99.0", "1.38", False),
+        ("v1.14.2", "v1.14.6", "1.38", False),
+        ("v1.14.2", "v1.99.0", "1.38", True),
+        ("v1.14.6", "v1.14.2", "1.38", True),
+    ],
+)
+def test_kubeadm_1_38_migrates_coredns_to_its_image_tag(cluster, running, tag, minor, is_blocked):
+    pod = cluster.find("deployments", "coredns")["spec"]["template"]["spec"]
+    pod["containers"][0]["image"] = f"registry.k8s.io/coredns/coredns:{running}"
+    with cluster.stored() as stored:
+        stored["dns"] = {"imageTag": tag}
+    blockers = findings(cluster, [versions.pinned(minor)])
+    assert (("coredns-unknown", BLOCKER) in blockers) == is_blocked
 
 
 @pytest.mark.parametrize(
