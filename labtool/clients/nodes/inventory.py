@@ -33,7 +33,7 @@ def read_hosts(
 ) -> list[tuple[Host, set[Role]]]:
     """Return the cluster's hosts, each with its roles in the inventory.
 
-    `mapping` has the user's roles for groups and hosts. `warn` reports those that are left out.
+    `mapping` has the user's roles for groups and hosts. `warn` reports the hosts without one.
     """
     inventory = ansible_inventory.read(path, mapping, ("zone", "node_labels"))
     groups = inventory.groups
@@ -42,15 +42,13 @@ def read_hosts(
     grouped = [*members[Role.ETCD], *members[Role.MASTER], *members[Role.WORKER]]
     if not (names := dict.fromkeys(grouped or groups.ungrouped())):
         raise MissingRoleError(groups, "control-plane")
-    if balancers:
-        names |= dict.fromkeys(members[Role.LOAD_BALANCER])
-    skipped = [host for host in members[Role.LOAD_BALANCER] if host not in names]
-    unused = groups.unused(names) | dict.fromkeys(skipped, "load balancers are not audited")
-    for warning in (*inventory.warnings, *describe_unused(unused)):
+    with_role = names | dict.fromkeys(members[Role.LOAD_BALANCER])
+    undecided = groups.unused({*with_role, *groups.excluded()})
+    for warning in (*inventory.warnings, *describe_unused(undecided)):
         warn(warning)
     return [
         (host, {role for role in Role if host.name in members[role]})
-        for host in inventory.select(names)
+        for host in inventory.select(with_role if balancers else names)
     ]
 
 

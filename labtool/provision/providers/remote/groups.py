@@ -97,6 +97,11 @@ class Groups:
         """Return the reason why each host that is not in `used` has no role."""
         return {host: self._reason(host) for host in self.hosts["all"] if host not in used}
 
+    def excluded(self) -> set[str]:
+        """Return the hosts that the user has mapped to `none`, by their name or a group."""
+        names = [name for name, role in self.mapping.items() if role == "none"]
+        return {*names, *(host for name in names for host in self.hosts.get(name, ()))}
+
     def _reason(self, host: str) -> str:
         groups = [name for name, hosts in self.hosts.items() if host in hosts and name != "all"]
         groups.sort(key=lambda name: len(self.hosts[name]))

@@ -313,10 +313,10 @@ def test_etcd_audit_uses_the_same_inventory_groups_and_reports_other_hosts(tmp_p
     assert [facts for _, facts in nodes] == [
         NodeFacts(name, "", name != "g1", name == "m1") for name in ("m1", "n1", "g1")
     ]
-    assert sorted(warning.partition(":")[0] for warning in warnings) == [
-        "not using f1",
-        "not using l1",
-    ]
+    # A load balancer has a role, so the user has nothing to correct.
+    assert [warning.partition(":")[0] for warning in warnings] == ["not using f1"]
+    for excluded in ("nfs", "f1"):
+        inventory_target.read_hosts(path, {"gpu": "worker", excluded: "none"}, pytest.fail)
 
 
 def test_cluster_variables_of_other_installers_get_one_warning_without_values(
