@@ -110,10 +110,15 @@ def back_up(etcd: Target, relay: Nodes, request: Request, console: Console) -> R
     valid = certificates.read(relay)
     with scratch.directory(shared=True) as private:
         download = snapshot.download(etcd, private / "etcd.db", console)
-        cluster = _identity(etcd, download.member)
+        namespace = _system_namespace(etcd, download.member)
+        cluster = _identity(download.member, namespace)
         files = _Files()
         if request.recipients:
             files = _read_files(relay, download.cluster, request.recipients, console)
+            if namespace and not any(node.has_api for node in relay.machines):
+                files.gaps.append(
+                    "it lacks Kubernetes' keys; add the control-plane nodes to the inventory"
+                )
         saved = snapshot.verify(etcd, download, console)
         gaps = [*filter(None, [saved.unproven]), *files.gaps]
         suffix = ".tar" if request.recipients else ".db"
@@ -129,10 +134,14 @@ def back_up(etcd: Target, relay: Nodes, request: Request, console: Console) -> R
     return Result(file, saved, sorted(files.nodes), removed, valid, gaps, faults)
 
 
-def _identity(etcd: Target, member: MemberStatus) -> str:
-    """Return a digest that changes if etcd starts empty, which can keep its cluster ID."""
+def _system_namespace(etcd: Target, member: MemberStatus) -> bytes:
+    """Return the stored namespace kube-system, which an etcd without Kubernetes lacks."""
     with etcd.client(member.url) as client:
-        namespace = client.get("/registry/namespaces/kube-system", serializable=True) or b""
+        return client.get("/registry/namespaces/kube-system", serializable=True) or b""
+
+
+def _identity(member: MemberStatus, namespace: bytes) -> str:
+    """Return a digest that changes if etcd starts empty, which can keep its cluster ID."""
     uid = re.search(rb"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}", namespace)
     cluster = member.status.cluster if member.status else ""
     return hashlib.sha256(cluster.encode() + (uid[0] if uid else b"")).hexdigest()
@@ -161,10 +170,6 @@ def _read_files(
     voters = sum(not member.learner for member in cluster.members)
     if voters > len(relay.members):
         files.gaps.append(f"the inventory lacks some of the {voters} etcd members; add their hosts")
-    if not any(node.has_api for node in relay.machines):
-        console.warn(
-            "the inventory has no control-plane node, so the backup lacks Kubernetes' keys"
-        )
     return files
 
 

@@ -1,0 +1,57 @@
+"""Which backups count as good, and what a run reports."""
+
+from contextlib import nullcontext
+from datetime import UTC, datetime
+from types import SimpleNamespace
+
+import pytest
+
+from labtool.console import Console
+from labtool.etcd.backups import directory, run
+from labtool.etcd.health.node_facts import NodeFacts
+from labtool.operations.etcd.backup.snapshot import Download, SavedSnapshot
+from labtool.verdict import Verdict
+
+NAMESPACE = b"kube-system 0b1f6c1e-58c5-4d0c-9d55-6f0f3c1a7e21"
+ETCD, MASTER = NodeFacts("e1", has_member=True), NodeFacts("m1", has_api=True)
+
+
+@pytest.fixture
+def back_up(tmp_path, monkeypatch):
+    """Return a function that backs up a healthy cluster, one day after the previous call."""
+    member = SimpleNamespace(name="e1", url="", status=SimpleNamespace(cluster="1f"))
+    lists = "members", "with_quorum", "unobserved", "endpoints", "diverged", "alarms"
+    cluster = SimpleNamespace(**dict.fromkeys(lists, ()))
+    days = (datetime(2026, 1, day, tzinfo=UTC) for day in range(1, 32))
+
+    def download(_etcd, file, _console):
+        file.write_bytes(b"data")
+        return Download(file, "", cluster, member, "")
+
+    monkeypatch.setattr(run, "datetime", SimpleNamespace(now=lambda _: next(days)))
+    monkeypatch.setattr(run.certificates, "read", lambda _: {})
+    monkeypatch.setattr(run.snapshot, "download", download)
+    monkeypatch.setattr(run.snapshot, "verify", lambda *_: SavedSnapshot("", "e1", "", 4))
+    monkeypatch.setattr(run.node_files, "download", lambda *_: (None, b""))
+    monkeypatch.setattr(run.archive, "write", lambda *_: None)
+
+    def call(*nodes, namespace=NAMESPACE, keep=1, recipients=("age1",)):
+        client = SimpleNamespace(get=lambda *_, **__: namespace)
+        etcd = SimpleNamespace(client=lambda _: nullcontext(client))
+        relay = SimpleNamespace(machines=nodes, members=("e1",), ssh=None)
+        return run.back_up(etcd, relay, run.Request(tmp_path, keep, recipients), Console())
+
+    return call
+
+
+def test_backup_without_kubernetes_keys_does_not_replace_one_with_them(back_up, tmp_path):
+    complete = back_up(ETCD, MASTER)
+    partial = back_up(ETCD)
+    assert (complete.verdict, partial.verdict) == (Verdict.HEALTHY, Verdict.NOT_OBSERVED)
+    assert "add the control-plane nodes" in partial.summary()
+    assert [e.name for e in directory.entries(tmp_path) if e.is_good] == [complete.file.name]
+
+
+def test_etcd_without_kubernetes_needs_no_control_plane_node(back_up, capsys):
+    assert back_up(ETCD, namespace=None).verdict is Verdict.HEALTHY
+    assert "warning" not in capsys.readouterr().err
