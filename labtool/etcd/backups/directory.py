@@ -34,6 +34,11 @@ class Entry:
     suffix: str
 
     @property
+    def series(self) -> tuple[str, str]:
+        """What the backups that can replace each other have in common."""
+        return self.cluster[:8], self.suffix
+
+    @property
     def name(self) -> str:
         quality = "" if self.is_good else ".unverified"
         return f"etcd-{self.cluster[:8]}-{self.time:{_TIME}}{quality}{self.suffix}"
@@ -113,8 +118,7 @@ def prune(directory: Path, newest: Entry, keep: int) -> list[str]:
     alike = [
         entry
         for entry in entries(directory)
-        if (entry.cluster, entry.suffix) == (newest.cluster[:8], newest.suffix)
-        and entry.time <= newest.time
+        if entry.series == newest.series and entry.time <= newest.time
     ]
     good = [entry for entry in alike if entry.is_good]
     if not newest.is_good or len(good) < keep:
@@ -123,3 +127,8 @@ def prune(directory: Path, newest: Entry, keep: int) -> list[str]:
     for name in removed:
         (directory / name).unlink()
     return removed
+
+
+def other_series(directory: Path, newest: Entry) -> list[str]:
+    """Return the backups that `prune` never removes, as they have another cluster or format."""
+    return [entry.name for entry in entries(directory) if entry.series != newest.series]

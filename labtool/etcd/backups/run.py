@@ -43,6 +43,7 @@ class Result:
 
     Attributes:
         nodes: those whose files it has.
+        other_series: the backups that --keep does not count or remove.
         gaps: why it does not count as a good backup.
         faults: what is wrong with the cluster.
     """
@@ -51,6 +52,7 @@ class Result:
     snapshot: snapshot.SavedSnapshot
     nodes: Sequence[str]
     removed: Sequence[str]
+    other_series: Sequence[str]
     certificates: Certificates
     gaps: Sequence[str]
     faults: Sequence[str]
@@ -69,6 +71,11 @@ class Result:
             yield f"It has the keys and configuration of {summarize(self.nodes)}."
         if self.removed:
             yield f"Removed {summarize(self.removed)}."
+        if others := self.other_series:
+            yield (
+                f"--keep does not apply to {counted(len(others), 'backup')} of another cluster or "
+                f"format. Remove those that you no longer need: {summarize(others)}"
+            )
 
     def summary(self) -> str:
         """Return the verdict with its reasons."""
@@ -84,6 +91,7 @@ class Result:
             "keys": self.snapshot.keys,
             "nodes": self.nodes,
             "removed": self.removed,
+            "other_series": self.other_series,
             "gaps": self.gaps,
             "faults": self.faults,
             "certificates": [
@@ -129,9 +137,10 @@ def back_up(etcd: Target, relay: Nodes, request: Request, console: Console) -> R
             else:
                 shutil.copyfile(download.file, file)
     removed = directory.prune(request.directory, entry, request.keep) if request.keep else []
+    others = directory.other_series(request.directory, entry) if request.keep else []
     faults = [*_member_faults(download.cluster), *_certificate_faults(valid)]
     file = request.directory / entry.name
-    return Result(file, saved, sorted(files.nodes), removed, valid, gaps, faults)
+    return Result(file, saved, sorted(files.nodes), removed, others, valid, gaps, faults)
 
 
 def _system_namespace(etcd: Target, member: MemberStatus) -> bytes:

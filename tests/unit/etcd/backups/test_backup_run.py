@@ -55,3 +55,15 @@ def test_backup_without_kubernetes_keys_does_not_replace_one_with_them(back_up, 
 def test_etcd_without_kubernetes_needs_no_control_plane_node(back_up, capsys):
     assert back_up(ETCD, namespace=None).verdict is Verdict.HEALTHY
     assert "warning" not in capsys.readouterr().err
+
+
+def test_backups_that_are_never_pruned_are_kept_and_named(back_up):
+    plain = back_up(ETCD, MASTER, recipients=())
+    before_loss = back_up(ETCD, MASTER)
+    assert before_loss.other_series == [plain.file.name]
+
+    after_loss = back_up(ETCD, MASTER, namespace=NAMESPACE.replace(b"0b", b"ff"))
+    assert after_loss.as_dict()["other_series"] == [before_loss.file.name, plain.file.name]
+    assert plain.file.name in list(after_loss.lines())[-1]
+    assert (after_loss.removed, after_loss.verdict) == ([], Verdict.HEALTHY)
+    assert not back_up(ETCD, MASTER, keep=0).other_series
