@@ -17,6 +17,7 @@ import time
 from collections.abc import Callable
 from itertools import groupby
 from typing import Any, NoReturn
+lazy import tempfile
 lazy import traceback
 
 import click
@@ -197,11 +198,13 @@ def _environment_error(error: OSError) -> LabtoolError | None:
     # tempfile reports ENOENT if the disk is too full for any temporary file.
     no_temp_dir = str(error.strerror).startswith("No usable temporary directory")
     if error.errno in {errno.ENOSPC, errno.EDQUOT} or no_temp_dir:
+        advice = "free disk space (see df -h and labtool artifacts clean)"
+        if no_temp_dir or _is_temporary(error.filename):
+            advice = f"set TMPDIR to a directory with more space, or {advice}"
         return LabtoolError(
             f"no space left on device{path_suffix and ':'}{path_suffix}",
             cause=str(error.strerror) if no_temp_dir else "",
-            next_step="free disk space (see df -h and labtool artifacts clean), "
-            "then run the command again",
+            next_step=f"{advice}, then run the command again",
         )
     # The Docker SDK raises errors from requests. Match by name, because importing it is slow.
     if type(error).__module__.startswith("requests."):
@@ -213,6 +216,13 @@ def _environment_error(error: OSError) -> LabtoolError | None:
     if path_suffix and error.errno in {errno.EACCES, errno.EROFS}:
         return LabtoolError(f"cannot access{path_suffix}: {error.strerror}")
     return None
+
+
+def _is_temporary(path: object) -> bool:
+    try:
+        return bool(path) and str(path).startswith(f"{tempfile.gettempdir()}/")
+    except OSError:  # no directory has room for a file
+        return False
 
 
 def _write_bug_log() -> str:

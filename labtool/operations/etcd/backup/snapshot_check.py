@@ -6,6 +6,7 @@ snapshot`, `restore` and `check` use this.
 
 from __future__ import annotations
 
+import errno
 import json
 import os
 import time
@@ -212,8 +213,13 @@ def save(target: Target, member: MemberStatus, file: Path) -> str:
     """
     file.unlink(missing_ok=True)
     descriptor = os.open(file, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
-    with os.fdopen(descriptor, "wb") as stream, target.client(member.url) as client:
-        return client.snapshot(stream)
+    try:
+        with os.fdopen(descriptor, "wb") as stream, target.client(member.url) as client:
+            return client.snapshot(stream)
+    except OSError as error:
+        if error.errno in {errno.ENOSPC, errno.EDQUOT}:  # a failed write names no file
+            error.filename = error.filename or str(file)
+        raise
 
 
 def compare(binaries: Binaries, target: Target, member: MemberStatus, file: Path) -> Comparison:
