@@ -79,6 +79,9 @@ class _Runbook:
             yield from self._upgrade(version, sorted(unsupported))
         yield "## The way back"
         yield from self._way_back()
+        if not topology.is_lab:
+            yield "## Clean up"
+            yield from self._clean_up()
 
     def _upgrade(self, version: str, unsupported: Sequence[str]) -> Iterator[str]:
         topology = self._topology
@@ -110,14 +113,15 @@ class _Runbook:
         if names := [node.name for node in self._topology.cri_o_nodes]:
             yield f"Also upgrade CRI-O to the same minor version on {summarize(names)}."
 
-    def _paste(self, steps: Iterable[Step], *then: str) -> str:
+    def _paste(self, steps: Iterable[Step], *then: str, condition: str = "") -> str:
         rendered = [model.Step(step.node, step.script) for step in steps]
         for step in rendered:
             if not " ".join(step.commands).isprintable():
                 raise LabtoolError(
                     f"cannot write a runbook: a path on {step.node} has control characters"
                 )
-        return _block(script.render(self._topology, self._logins, rendered, *then, "echo OK"))
+        text = script.render(self._topology, self._logins, rendered, *then, "echo OK")
+        return _block(f"{condition} &&\n{text}" if condition else text)
 
     def _back_up(self, versions: Sequence[str]) -> Iterator[str]:
         topology, snapshot_file = self._topology, self._local_snapshot
@@ -128,7 +132,7 @@ class _Runbook:
             return
         yield (
             f"This stores each node's configuration and keys in `{self._backup}` on that node. "
-            "Delete that directory when you no longer need a way back."
+            "The last section deletes that directory."
         )
         yield self._paste(map(self._archive, self._nodes))
         if not (snapshot := self._snapshot()):
@@ -220,6 +224,18 @@ class _Runbook:
         yield _block(
             f"labtool etcd recover {topology.selector} --from {self._local_snapshot} --use backup"
         )
+
+    def _clean_up(self) -> Iterator[str]:
+        yield (
+            f"`{self._backup}` has the cluster's keys and, on one node, every Secret. Once your "
+            "workloads run and you have a new backup, paste this block. It deletes that directory "
+            "on each node if the cluster is healthy. **There is no way back afterwards.** "
+            f"`{self._local_snapshot}` stays on your computer."
+        )
+        snapshot = self._snapshot()
+        names = [*(node.name for node in self._nodes), *([snapshot.node] if snapshot else ())]
+        steps = [Step(name, (f"rm -rf {self._backup}",)) for name in dict.fromkeys(names)]
+        yield self._paste(steps, condition=f"labtool status {self._topology.selector}")
 
     def _restore(self, node: Node) -> Step:
         manifests = map(manifest_path, CONTROL_PLANE if node in self._topology.masters else ())

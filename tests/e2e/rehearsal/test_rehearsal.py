@@ -243,7 +243,7 @@ def test_rehearsal_finds_a_lost_setting_and_its_runbook_upgrades_the_original(
     original.verified()
     assert "--v=3" in original.script("m1", f"set -- kube-scheduler; {PROCESSES}")
 
-    restore, recover = blocks_of(way_back)
+    restore, recover, clean_up = blocks_of(way_back)
     assert operator.paste(restore).out.endswith("OK\n")
     until(lambda: versions(original, code=None) == {PREVIOUS}, 240, "the old version runs")
     runbook = operator.paste(f"{recover.strip()} --json").data
@@ -251,6 +251,8 @@ def test_rehearsal_finds_a_lost_setting_and_its_runbook_upgrades_the_original(
         operator.paste(stage["script"])
     until(lambda: not operator.paste(status, code=None).code, 300, "the cluster is healthy")
     assert_runs(original, PREVIOUS)
+    assert operator.paste(clean_up).out.endswith("OK\n")
+    assert not original.script("m1", "find /root -name 'labtool-upgrade-*'")
     rows = original.run("verify", "--json", code=1).data["results"]
     # etcd keeps its version on the way back.
     assert [row["id"] for row in rows if row["failure"]] == ["V-ETCD-VERSION[m1]"]

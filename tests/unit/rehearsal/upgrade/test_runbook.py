@@ -153,6 +153,23 @@ def test_snapshot_is_renewed_only_until_the_upgrade_begins(cluster, tmp_path):
     assert snapshot_after("v1.37.3", "upgraded") == "friday"
 
 
+@pytest.mark.parametrize("cluster", [recorded, with_external_etcd])
+def test_clean_up_deletes_each_backup_only_if_the_cluster_is_healthy(cluster, tmp_path):
+    text = write(cluster())
+    (block,) = blocks(text.partition("## Clean up")[2])
+    creating = "".join(b for b in blocks(text) if "install -d" in b)
+    hosts = re.compile(r"(?m)^ssh -- (\S+)")
+    assert set(hosts.findall(block)) == set(hosts.findall(creating)) != set()
+
+    backup = tmp_path / re.search(r"install -d -m 700 /root/(\S+)", text)[1]
+    backup.mkdir()
+    local = 'ssh() { eval "${@: -1}"; }\n' + block.replace("/root/", f"{tmp_path}/")
+    assert "OK" not in paste(local, tmp_path, status=1)
+    assert backup.exists()
+    assert paste(local, tmp_path) == "OK\n"
+    assert not backup.exists()
+
+
 def test_file_of_a_correction_is_a_block_of_text_and_gaps_are_named():
     correction = "/p/etcd.yaml was added:\nspec: {}\n```sh\ntouch x\n```"
     text = write(recorded(), corrections=(correction,), not_rehearsed=("a drain",))
