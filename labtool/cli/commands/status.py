@@ -120,6 +120,9 @@ def command(  # noqa: PLR0913 - one for each option
         return 0
     if save:
         _saved.require_savable(save, topology)
+    elif blank.unjoined_hosts(topology, provider):
+        # The lab's record expects a control plane on those hosts. The cluster itself does not.
+        topology, provider = _inventory.discover(console, topology.name, cluster)
     with console.step("Inspect the nodes", summary=False):
         inspection, diagnosis = _inspect(
             topology,

@@ -11,6 +11,7 @@ from labtool import verify
 from labtool.cli.commands import _labs
 from labtool.clients.kube import blank, manual_upgrade
 from labtool.console import Console, table
+from labtool.errors import UsageError
 from labtool.model.plan.topology import Topology
 lazy from labtool.verify.running import runner
 
@@ -71,6 +72,12 @@ def command(  # noqa: PLR0913 - one per option
         _list(topology, selection, also, console, as_json=as_json)
         return 0
     _labs.warn_if_removed(console, topology, provider)
+    if unjoined := blank.unjoined_hosts(topology, provider):
+        raise UsageError(
+            f"cannot verify lab {topology.name} before its blank hosts have joined: "
+            + ", ".join(unjoined),
+            next_step=f"labtool status {topology.name}, or labtool plan add-nodes {topology.name}",
+        )
     topology = blank.require_cluster(topology, provider)
     report = verify.run(topology, selection, console, report_dir, also, show_all=every)
     if as_json:

@@ -39,6 +39,8 @@ _JOIN_MARKERS = {
     Role.MASTER: "/etc/kubernetes/manifests/kube-apiserver.yaml",
     Role.WORKER: "/etc/kubernetes/kubelet.conf",
 }
+# This file is on each node of a copy that stands for a blank host of the original.
+BLANK_HOST = "/var/lib/labtool-blank-host"
 # Prints the API server's image, then each file named as an argument, separated by NUL bytes.
 _READ_SCRIPT = rf"""
 {READ_IMAGE}
@@ -178,6 +180,19 @@ def joined_topology(topology: Topology, provider: NodeAccess) -> Topology | None
     if file_exists(joined_lab.masters[0], f"/etc/cni/net.d/*{topology.cni.name}*"):
         return joined_lab
     return replace(joined_lab, spec=replace(joined_lab.spec, cni="none"))
+
+
+def unjoined_hosts(topology: Topology, provider: NodeAccess) -> list[str]:
+    """Return the nodes of a copy that `clone` left blank, and that have no kubelet.conf."""
+    if not (topology.is_lab and topology.stock and topology.spec.network.isolated):
+        return []
+    argv = "sh", "-c", f"test -e {BLANK_HOST} && test ! -e {_JOIN_MARKERS[Role.WORKER]}"
+    names = []
+    for node in topology.masters[1:]:
+        with suppress(ProviderError):  # the node is stopped
+            if provider.execute(topology, node, argv).code == 0:
+                names.append(node.name)
+    return names
 
 
 def _store_cas(topology: Topology, files: dict[str, str]) -> bool:

@@ -156,7 +156,8 @@ def _without_blank_hosts(
         with console.step(f"Make {name} a blank host"):
             used = images.of_cluster(original, _translation(original, plan, copy))
             aliases = (images.alias(copy.versions, *image) for image in used.items())
-            for argv in (["/usr/local/sbin/labtool-kubeadm", "leave"], *aliases):
+            leave = ["/usr/local/sbin/labtool-kubeadm", "leave"]
+            for argv in (leave, ["touch", blank.BLANK_HOST], *aliases):
                 result = DockerProvider().execute(copy, copy.node(name), argv)
                 result.require(f"failed to make {name} a blank host")
     return replace(copy, nodes=tuple(node for node in copy.nodes if node.name not in plan.blank))

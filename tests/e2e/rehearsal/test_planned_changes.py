@@ -149,6 +149,9 @@ def test_every_plan_runs_on_a_copy_with_the_blank_hosts(site, labs):
     try:
         created = operator.paste(f"labtool clone -i all.ini --name {copy}")
         assert f"next: labtool plan add-nodes {copy}" in created.err
+        operator.paste(f"labtool stop {copy} && labtool start {copy}")
+        until(lambda: not operator.paste(f"labtool status {copy}", code=None).code, 120, "healthy")
+        assert "blank hosts" in operator.paste(f"labtool verify {copy}", code=2).err
         refusal = operator.paste(f"labtool plan add-nodes {copy}", code=2).err
         apply("set-endpoint", re.search(rf"set-endpoint {copy} (\S+)", refusal)[1])
         apply("add-nodes")
