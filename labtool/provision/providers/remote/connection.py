@@ -258,7 +258,8 @@ class SshConnection:
             key_type = unknown[1].lower().removesuffix("-cert")
             next_step = (
                 "check the fingerprint on the host (ssh-keygen -lf "
-                f"/etc/ssh/ssh_host_{key_type}_key.pub), then retry with --accept-new"
+                f"/etc/ssh/ssh_host_{key_type}_key.pub), then log in once with ssh to keep the "
+                "key, or pass --accept-new"
             )
         elif "Permission denied" in error:
             message = "public key authentication failed"
