@@ -19,6 +19,8 @@ from typing import Any
 from labtool.node_scripts.helpers import command_output
 
 _MAX_FILE_BYTES = 4 << 20
+# A static pod can run a program of the host, such as a KMS plugin.
+_MAX_PROGRAM_BYTES = 256 << 20
 _MAX_FILES = 2000
 
 
@@ -38,13 +40,18 @@ def select(trees: list[str], files: list[str], omitted: list[str]) -> dict[str, 
             too_large.append(tree)
     found += [path.with_name(path.resolve().name) for path in found if _is_sibling_link(path)]
     sizes = {str(path): path.stat().st_size for path in found}
+    too_large += [path for path, size in sizes.items() if size > _size_limit(path)]
     return {
-        "paths": [path for path in sorted(sizes) if sizes[path] <= _MAX_FILE_BYTES],
-        "too_large": too_large + [path for path in sizes if sizes[path] > _MAX_FILE_BYTES],
+        "paths": sorted(sizes.keys() - too_large),
+        "too_large": too_large,
         "empty": [path for path in sizes if not sizes[path]],
         "kubelet": command_output("kubelet", "--version").strip().rpartition(" ")[2],
         "age": shutil.which("age"),
     }
+
+
+def _size_limit(path: str) -> int:
+    return _MAX_PROGRAM_BYTES if os.access(path, os.X_OK) else _MAX_FILE_BYTES
 
 
 def _walk(path: Path, omitted: tuple[str, ...]) -> Iterator[Path]:

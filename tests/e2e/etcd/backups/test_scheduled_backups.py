@@ -25,6 +25,7 @@ resources:
 - resources: [secrets]
   providers: [aescbc: {{keys: [{{name: first, secret: {SECRET}}}]}}, identity: {{}}]
 END
+install /usr/local/bin/crictl /srv/keys/kms-plugin
 sed -i -e 's|^    - kube-apiserver$|&\n    - --encryption-provider-config=/keys/encryption.yaml|' \
   -e 's|^    volumeMounts:|&\n    - {{name: keys, mountPath: /keys}}|' \
   -e 's|^  volumes:|&\n  - {{name: keys, hostPath: {{path: /srv/keys, type: Directory}}}}|' \
@@ -177,6 +178,7 @@ def test_backup_alone_rebuilds_every_control_plane_node(site):
     assert "k8s:enc:aescbc" in lab.etcdctl("m2", "get", "/registry/secrets/default/earlier").out
     assert lab.script("w1", worker) == before
     lab.run_pod("afterwards")
+    lab.script("m1", "/srv/keys/kms-plugin --version")
     lab.script("m1", "test -L /var/lib/kubelet/pki/kubelet-client-current.pem")
 
 
