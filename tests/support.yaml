@@ -43,7 +43,7 @@ Engine:
 Installation:
   A wheel and a git URL:
     feature: installation
-    limits: Includes `verify`, the web UI and the start of the tour
+    limits: A non-root user. Includes `verify`, the web UI, the start of the tour, and `upgrade-check` over SSH
   Labs, saves and bundles from labtool 0.2 and earlier:
     feature: labtool-0.2
   A lab, a save, a class and course progress from labtool 0.3:
@@ -84,6 +84,10 @@ Kubernetes:
     variant: true
     feature: upgrade-ssh
     substitute: Containers that run sshd
+  1.38, and the upgrade to it:
+    feature: later-kubernetes
+    limits: "`create` and `verify` on `1-node`, and `upgrade` on `3-master`"
+  Scenarios, add-ons, Calico, Cilium and CRI-O with 1.38: {}
   The pinned 1.34 and 1.35:
     feature: earlier-kubernetes
     limits: Only `create` and `verify` on `1-node`

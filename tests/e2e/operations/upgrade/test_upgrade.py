@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from labtool.model.spec.versions import DEFAULT, RELEASES
+from labtool.model.spec.versions import DEFAULT, NEWEST, RELEASES, is_later
 from tests.helpers import pace
 from tests.helpers.checkout import ROOT
 from tests.helpers.e2e.harness import Lab, Labs, docker_cli, press_ctrl_c, until
@@ -192,7 +192,7 @@ def test_upgrade_with_external_etcd_keeps_manual_edits(labs: Labs) -> None:
 
 @pytest.mark.feature("earlier-kubernetes")
 @pytest.mark.release("temporary build")
-@pytest.mark.parametrize("release", [name for name in RELEASES if name not in {BEFORE, AFTER}])
+@pytest.mark.parametrize("release", [name for name in RELEASES if is_later(BEFORE, name)])
 def test_lab_with_an_earlier_pinned_release_passes_verify(labs: Labs, release: str) -> None:
     labs.cli.run("artifacts", "build", "--kubernetes", release, timeout=BUILD_SECONDS)
     lab = labs.create("1-node", "earlier", "--kubernetes", release)
@@ -201,3 +201,31 @@ def test_lab_with_an_earlier_pinned_release_passes_verify(labs: Labs, release: s
         lab.verified()
     finally:
         lab.delete()
+
+
+@pytest.mark.feature("later-kubernetes")
+@pytest.mark.release("temporary build")
+@pytest.mark.skipif(NEWEST == DEFAULT, reason="no pinned release is later than the default")
+def test_lab_upgrades_to_a_release_after_the_default(labs: Labs) -> None:
+    labs.cli.run("artifacts", "build", "--kubernetes", NEWEST, timeout=BUILD_SECONDS)
+    lab = labs.create("3-master", "later")
+    lab.run("upgrade", "--to", NEWEST, timeout=1800)
+    for node in lab.cluster_nodes:
+        assert set(component_versions(lab, node).values()) == {NEWEST}
+    lab.verified()
+    lab.delete()
+
+
+@pytest.mark.feature("later-kubernetes")
+@pytest.mark.release("temporary build")
+@pytest.mark.skipif(NEWEST == DEFAULT, reason="no pinned release is later than the default")
+@pytest.mark.parametrize("options", [(), ("--stock",)], ids=["managed", "stock"])
+def test_new_lab_with_a_release_after_the_default_is_healthy(
+    labs: Labs, options: tuple[str, ...]
+) -> None:
+    labs.cli.run("artifacts", "build", "--kubernetes", NEWEST, timeout=BUILD_SECONDS)
+    lab = labs.create("1-node", "newest", "--kubernetes", NEWEST, *options)
+    assert set(component_versions(lab, "m1").values()) == {NEWEST}
+    lab.verified()
+    assert lab.run("status", "--json").data["health"] == "healthy"
+    lab.delete()
