@@ -2,8 +2,7 @@
 
 Commit f51d9d26 wrote the files in `tests/released/0.2/`, except `sites.yaml`, which is its manual's
 example. `applied.yaml` has only the CoreDNS objects, and the inventory's path in
-`etcd-topology.json` is replaced. tests/e2e/compatibility/test_release_0_2.py compares the JSON of
-`trace` and `diagram`.
+`etcd-topology.json` is replaced.
 """
 
 from __future__ import annotations

@@ -1,11 +1,10 @@
 """Tests that the JSON of `trace` and `diagram` still has every key of labtool 0.2.
 
-Commit f51d9d26 printed the files in `output_of_0_2/` for a real lab. Never regenerate them.
+Commit f51d9d26 printed both files in `tests/released/0.2/` for a real lab.
 """
 
 import json
 from dataclasses import asdict
-from pathlib import Path
 
 from pydantic import TypeAdapter
 
@@ -14,7 +13,7 @@ from labtool.diagnosis.trace.run import Trace
 from tests.helpers.checkout import ROOT
 from tests.helpers.released import assert_keeps
 
-FILES = Path(__file__).with_name("output_of_0_2")
+FILES = ROOT / "tests/released/0.2"
 
 
 def key_paths(value, prefix=""):
