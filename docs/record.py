@@ -30,7 +30,7 @@ _COLUMNS = 110
 _TIMEOUT_MS = 300_000
 # A terminal shows these lines as a spinner, and erases them.
 _PROGRESS = re.compile(r"^   \S.* \(\d+ s\)\n", re.MULTILINE)
-# The fault of the README's section "Break and repair a lab".
+# The fault of the README's section "A safe repair".
 _BREAK = (
     "labtool shell m2 -- sed -i s/=NodeRestriction/=NodeRestriction,PodSecurityPolicy/ "
     "/etc/kubernetes/manifests/kube-apiserver.yaml"
