@@ -131,7 +131,13 @@ def _redacted_values[Values: (Setting, Stated)](
 
 
 def _redacted_repair(repair: Repair, clean: Callable[[str], str]) -> Repair:
-    settings = tuple(_redacted_values(setting, clean) for setting in repair.settings)
+    def clean_block(text: str) -> str:
+        """Keep the lines of a value only if nothing is redacted, with or without line breaks."""
+        line = " ".join(clean(text).split())
+        is_clean = clean(text) == text.replace("\n", " ") and clean(line) == line
+        return text if is_clean else clean(line)
+
+    settings = tuple(_redacted_values(setting, clean_block) for setting in repair.settings)
     # A redacted command would write the mark instead of the value.
     # sed's delimiter is not a part of the value before it, as in `--client-cert-auth=true|`.
     lines = (line.replace("|", " ") for step in repair.steps for line in step.commands)

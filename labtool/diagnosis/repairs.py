@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import textwrap
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace
@@ -91,7 +92,7 @@ def _repair(
         wrong = wrong or _suspects(context, explanation)
         return Repair(wrong, notes=(reason,)) if reason else None, ()
     confirm = f"labtool {'verify' if topology.is_lab else 'status'} {topology.selector}"
-    text = script.render(topology, logins, steps)
+    text = script.render(topology, logins, steps, "echo OK")
     return Repair(wrong, steps, text, confirm, planned.notes), planned.effects
 
 
@@ -151,5 +152,8 @@ def _settings(effects: Iterable[Effect]) -> tuple[Setting, ...]:
 
 
 def _excerpt(lines: list[str]) -> str:
-    text = " ".join(line.strip().removeprefix("- ") for line in lines)
+    """Return a line without its list marker, or several lines with their relative indentation."""
+    text = textwrap.dedent("\n".join(lines)).rstrip()
+    if len(lines) == 1:
+        text = text.removeprefix("- ")
     return f"{text[:_MAX_SHOWN]}…" if len(text) > _MAX_SHOWN else text

@@ -76,6 +76,8 @@ def _show(
     needs_rejoin = any(difference.kind == "etcd" for difference in drift.differences)
     if repairable and (has_quorum or not needs_rejoin):
         action = "repair the lab" if diagnosis.causes else "undo these changes"
+        if any(cause.repair and cause.repair.script for cause in diagnosis.causes):
+            action = "undo all these changes instead"
         console.info(f"To {action}, run the labtool create command that created the lab.")
     elif not drift.differences and not drift.unchecked:
         unchanged = f"Lab {topology.name} has no manual changes to what labtool deployed"

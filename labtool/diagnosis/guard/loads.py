@@ -164,7 +164,7 @@ def _untried_settings(
         return [edit for edit in found if name == ETCD or not _is_completed(edit, current, result)]
 
     if not references:
-        yield f"an edit of {path}, and no baseline shows what it ran with"
+        yield f"any other edit of {path}, which no baseline or working node rules out"
     elif fewest := min(map(others, references), key=len):
         yield f"{fewest[0].name or fewest[0].new or fewest[0].old} in {path}"
 

@@ -9,6 +9,8 @@ from labtool.diagnosis.findings.model import Finding, Weight
 from labtool.diagnosis.plans.model import NoRepairError
 from labtool.diagnosis.root_cause.attribution import Explanation, Fit
 
+# A component that restarts after an edit can need this long to log why it fails.
+_FIRST_ERROR_SECONDS = 45
 _UNUSABLE_FILES = {
     *("file-missing", "input-missing", "volume-type", "manifest-missing"),
     *("certificate-unusable", "kubeconfig-unusable"),
@@ -23,9 +25,10 @@ def blamed(explanation: Explanation, findings: Sequence[Finding]) -> list[Findin
     """
     best = explanation.finding
     if best is None or explanation.fit < Fit.RELATED_DEFECT:
-        raise NoRepairError(
-            "no error or failed request ties this to the failure, so it may be deliberate"
-        )
+        reason = "no error or failed request ties this to the failure, so it may be deliberate"
+        if best and best.age is not None and best.age < _FIRST_ERROR_SECONDS:
+            reason += "; the change is new, so run status again in a minute"
+        raise NoRepairError(reason)
     if explanation.origin and not catalog.entries()[best.id].decision:
         best = explanation.origin
     same = [finding for finding in findings if _is_same_fault(finding, best)] or [best]

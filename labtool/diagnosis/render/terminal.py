@@ -7,9 +7,9 @@ from dataclasses import replace
 
 from rich.text import Text
 
-from labtool.console import counted, escaped
+from labtool.console import counted, escaped, summarize
 from labtool.diagnosis.render.shell.words import UNDO
-from labtool.diagnosis.root_cause.model import Cause, Note, Repair
+from labtool.diagnosis.root_cause.model import Cause, Note, Repair, Setting
 
 # The longest headline that leaves room for the next step on the same line.
 _HEADLINE_WIDTH = 62
@@ -43,12 +43,13 @@ def cause_lines(lab: str, cause: Cause) -> list[Text]:
 
 
 def _repair_lines(repair: Repair) -> Iterator[Text]:
-    for setting in repair.settings[:_MAX_SETTINGS]:
+    settings = _across_nodes(repair.settings)
+    for setting in settings[:_MAX_SETTINGS]:
         yield Text(f"  {escaped(setting.place)}")
-        yield Text(f"     is:       {setting.actual or '(not set)'}", style="red")
-        yield Text(f"     expected: {setting.expected or '(not set)'}", style="green")
-    if omitted := len(repair.settings[_MAX_SETTINGS:]):
-        yield Text(f"  and {counted(omitted, 'more line')}")
+        yield from _value_lines("is:", setting.actual, "red")
+        yield from _value_lines("expected:", setting.expected, "green")
+    if omitted := len(settings[_MAX_SETTINGS:]):
+        yield Text(f"  and {counted(omitted, 'more line')}, which --json prints")
     if not repair.script:
         yield from (Text(f"  no repair command: {note}") for note in repair.notes)
         return
@@ -59,6 +60,19 @@ def _repair_lines(repair: Repair) -> Iterator[Text]:
     yield Text(f"  To confirm the repair: {repair.confirm}")
     if any(UNDO in line for step in repair.steps for line in step.commands):
         yield Text("  To undo it, run the command that each node prints, as root on that node.")
+
+
+def _across_nodes(settings: Sequence[Setting]) -> list[Setting]:
+    """Merge the settings that differ only in their node."""
+    nodes: dict[Setting, list[str]] = {}
+    for setting in settings:
+        nodes.setdefault(replace(setting, node=""), []).append(setting.node)
+    return [replace(setting, node=summarize(names)) for setting, names in nodes.items()]
+
+
+def _value_lines(label: str, value: str, style: str) -> Iterator[Text]:
+    for number, line in enumerate((value or "(not set)").split("\n")):
+        yield Text(f"     {'' if number else label:<10}{line}", style=style)
 
 
 def scope(lab: str) -> str:

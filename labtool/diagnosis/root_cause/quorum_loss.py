@@ -11,7 +11,7 @@ from labtool.diagnosis import commands
 from labtool.diagnosis.facts import etcd_clusters, etcd_data
 from labtool.diagnosis.facts.model import API, ETCD, KUBELET, NETWORK, NODE, Part
 from labtool.diagnosis.facts.observation import RUNNING, NodeFacts, Observation
-from labtool.diagnosis.root_cause.model import Cause
+from labtool.diagnosis.root_cause.model import Cause, Confidence
 from labtool.model.plan import runtimes
 from labtool.model.plan.etcd_urls import endpoints
 from labtool.model.plan.topology import Topology
@@ -74,7 +74,7 @@ def put_first(
     """Lead with the cause of a lost quorum, and postpone the next steps that need a quorum."""
     loss = detect(topology, observation)
     if loss is None:
-        return tuple(causes)
+        return _api_before_members(observation, causes)
     postponed = [replace(cause, next_step=advice.postponed(cause.next_step)) for cause in causes]
     related = [cause for cause in postponed if _affects_members(cause, loss)]
     others = [cause for cause in postponed if cause not in related]
@@ -86,6 +86,18 @@ def put_first(
         line = f"If the members cannot return with their data: {recovery}"
         first = replace(first, evidence=(*first.evidence, line))
     return (first, *rest)
+
+
+def _api_before_members(observation: Observation, causes: Sequence[Cause]) -> tuple[Cause, ...]:
+    """If no API server is ready although etcd is, put their confirmed causes before a member's."""
+    if _is_ready(observation, Part(API)) or not _is_ready(observation, Part(ETCD)):
+        return tuple(causes)
+    first = next((i for i, cause in enumerate(causes) if cause.component == ETCD), len(causes))
+    later = sorted(
+        causes[first:],
+        key=lambda cause: (cause.component, cause.confidence) != (API, Confidence.CONFIRMED),
+    )
+    return (*causes[:first], *later)
 
 
 def _expected_voters(topology: Topology, observation: Observation) -> list[str]:

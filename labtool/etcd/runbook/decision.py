@@ -252,7 +252,7 @@ def _require_access(members: Sequence[Member]) -> None:
             raise LabtoolError(
                 f"etcd runs on {member.name}, but etcdctl cannot query it with {certificate}",
                 cause=rejection,
-                next_step="correct the certificates; labtool status --inventory checks them",
+                next_step="correct the certificates; labtool status -i INVENTORY checks them",
             )
 
 

@@ -66,7 +66,7 @@ stop_clients() {
 
 start_clients() {
     start_control_plane
-    retry 300 "the API server is not ready; labtool status --inventory finds the cause" is_api_ready
+    retry 300 "the API server is not ready; labtool status -i INVENTORY finds the cause" is_api_ready
     grep '^WARNING' retry.log || true
 }
 
@@ -269,7 +269,7 @@ regain_quorum() {
 resume_clients() {
     if [ -e had-quorum ]; then
         start_control_plane
-        retry 300 "the API server did not start; labtool status --inventory finds the cause" is_listening "${api_address[0]}"
+        retry 300 "the API server did not start; labtool status -i INVENTORY finds the cause" is_listening "${api_address[0]}"
     fi
 }
 

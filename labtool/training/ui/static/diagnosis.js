@@ -76,7 +76,8 @@ function headline({ health, reason, time, running, outdated }) {
 
 function setting({ node, file, object, field, line, actual, expected }) {
   const place = `${node || object}: ${file || field}${line ? `:${line}` : ""}`;
-  return [place, actual && `- ${actual}`, expected && `+ ${expected}`].filter(Boolean).join("\n");
+  const marked = (text, mark) => text && text.replace(/^/gm, `${mark} `);
+  return [place, marked(actual, "-"), marked(expected, "+")].filter(Boolean).join("\n");
 }
 
 /** A student may have only the nodes' terminals, so each step that can run there is separate. */

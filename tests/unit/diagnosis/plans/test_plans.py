@@ -17,7 +17,7 @@ from labtool.diagnosis.plans.planners import PLANNERS, files
 from labtool.diagnosis.render import terminal
 from labtool.diagnosis.render.shell import script, sed
 from labtool.diagnosis.render.shell.words import command
-from labtool.diagnosis.root_cause.model import Setting, Step
+from labtool.diagnosis.root_cause.model import Diagnosis, Repair, Setting, Step
 from tests.helpers.checkout import ROOT
 from tests.helpers.recordings import DIRECTORY, SUFFIX, Recording, accidents
 
@@ -117,6 +117,33 @@ def test_cause_shows_the_line_with_both_values():
     text = "\n".join(map(str, terminal.cause_lines("lab", cause)))
     assert f"{path}:17 on w1" in text
     assert f"\n{cause.repair.script}\n" in text
+    assert "<<'END' && echo OK\n" in cause.repair.script
+
+
+def test_outage_comes_before_a_lost_member_and_shows_its_missing_volume_as_yaml():
+    diagnosis = load("kubeadm-audit-policy-and-lost-member").diagnoses()["status"]
+    outage, member = examine.redacted(None, diagnosis).causes
+    assert (outage.component, member.component) == ("kube-apiserver", "etcd")
+    text = "\n".join(map(str, terminal.cause_lines("lab", outage)))
+    assert (
+        f"  {API_SERVER}:125 on m1, m2, m3\n"
+        "     is:       (not set)\n"
+        "     expected: - hostPath:\n"
+        "                   path: /etc/kubernetes/audit.yaml\n"
+        "                   type: File\n"
+        "                 name: file-audit-yaml\n"
+    ) in text
+    assert "more line" not in text
+
+
+@pytest.mark.parametrize("lines", ["- name: DB_PASSWORD\n  value: hunter2", "a: b\n\x1bhunter2"])
+def test_value_with_several_lines_is_redacted(lines):
+    cause = first_cause(load("audit-policy-not-mounted"))
+    cause = replace(cause, repair=Repair((Setting(lines, ""),)))
+    (cause,) = examine.redacted(None, Diagnosis((cause,))).causes
+    actual = cause.repair.settings[0].actual
+    assert actual.isprintable()
+    assert ("hunter2" in actual) == ("PASSWORD" not in lines)
 
 
 @pytest.mark.usefixtures("guard_of_a_lab")
@@ -361,6 +388,7 @@ def test_edit_that_no_error_names_is_not_stripped(nodes):
     repair = first_cause(recording).repair
     assert not repair.script
     assert "no error or failed request ties this" in repair.notes[0]
+    assert "run status again" in repair.notes[0]
     assert "--profiling=false" in repair.settings[0].actual
 
 
