@@ -157,7 +157,8 @@ def start(
     console.info(
         f"Started the exam for {counted(len(students), 'student')}: "
         f"{counted(len(class_exam.tasks), 'task')} in {class_exam.minutes:g} min, "
-        f"seed {class_exam.seed}. next: labtool class exam end {name}"
+        f"seed {class_exam.seed}. next: labtool class status {name}, and finally "
+        f"labtool class exam end {name}"
     )
 
 
@@ -254,6 +255,7 @@ def end(
     if not who:
         exams.close(classroom)
         _show_scores(console, scores.read(remote.sync(name, console)))
+        console.info(f"next: labtool class exam scores {name} --csv scores.csv")
 
 
 def _abandon_unreachable(

@@ -18,7 +18,7 @@ from labtool.training.courses.built_in import BuiltInCourse
 from labtool.training.courses.model import Scenario
 from labtool.training.courses.scripts import Runner
 
-_KEYS = "s shell on m1 · h answers · n check and continue · k skip · b back · q quit"
+_KEYS = "s shell on m1 · h open the ▸ sections · n check and continue · k skip · b back · q quit"
 _INSTRUCTIONS = (
     "Press s to open a shell on the node m1, and run the commands there. Type exit to return.\n"
     "You can also keep a shell open in a second terminal: labtool shell {lab} m1\n"
@@ -27,8 +27,9 @@ _INSTRUCTIONS = (
 _LEFT_RUNNING = (
     "The lesson is still running.\n"
     "To continue: labtool learn {lab} --{course}\n"
-    "To discard its progress: labtool scenario reset {lab}"
+    "To discard only this lesson's progress: labtool scenario reset {lab}"
 )
+_LESSON_ENDS = "That was the last step of lesson {number}."
 _POSITION = "Lesson {lesson} of {lessons}, step {step} of {steps}"
 _NEEDS_LAB = "Lesson {number} needs another lab: {command}"
 _NEEDS_ADD_ONS = "Lesson {number} is optional, and needs add-ons: {command}"
@@ -120,7 +121,9 @@ class Tour:
             self._print("The check passed", "green")
         if opened:
             self._show(opened)
-        elif next_lesson := self._course.following(self._topology, number):
+            return
+        self._print(_LESSON_ENDS, "green", number=number)
+        if next_lesson := self._course.following(self._topology, number):
             # Lessons are numbered from 1, so these are the ones between this and the next.
             self._print_skipped(self._course.lessons[number : next_lesson.lesson - 1])
             self._start(next_lesson)

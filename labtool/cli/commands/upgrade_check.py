@@ -45,4 +45,6 @@ def command(
         console.data(result.as_dict())
     else:
         console.raw("".join(f"{line}\n" for line in check.lines(result)))
+        if any(check.STORED in finding.advice for finding in result.findings):
+            console.info("To edit that ConfigMap: kubectl -n kube-system edit cm kubeadm-config")
     return result.verdict.exit_code

@@ -130,7 +130,7 @@ def _with_results(
     unread = dict(facts.unread)
     for name, future in pending.items():
         if not future.done():
-            unread[name] = "the time limit was reached"
+            unread[name] = "the API responded too slowly; try again"
             continue
         try:
             values[name] = future.result()

@@ -42,14 +42,15 @@ from labtool.rehearsal.check import (
     patches,
     recorded,
 )
+from labtool.rehearsal.check.edits import STORED
 from labtool.rehearsal.check.patches import patches_directory
 from labtool.rehearsal.check.path import current_version, intermediate, resolve, steps
 from labtool.rehearsal.check.result import Finding, Gap, Outcomes, Result, Severity, at_step, lines
 from labtool.rehearsal.original import Original
 
 __all__ = [
-    "Finding", "Result", "Severity", "current_version", "lines", "patches_directory", "resolve",
-    "run", "steps",
+    "STORED", "Finding", "Result", "Severity", "current_version", "lines", "patches_directory",
+    "resolve", "run", "steps",
 ]  # fmt: skip
 
 CATALOG = Path(__file__).with_name("catalog.tsv")

@@ -108,7 +108,7 @@ def test_page_that_hangs_is_reported():
 
     facts = collect(PagedApi({"replicasets": many(RECONCILED)}, hang), "backlog", timeout=0.05)
     release.set()
-    assert facts.unread == {"backlog": "the time limit was reached"}
+    assert facts.unread == {"backlog": "the API responded too slowly; try again"}
 
 
 def test_list_gets_more_time_while_its_pages_arrive_but_not_forever():
@@ -119,7 +119,7 @@ def test_list_gets_more_time_while_its_pages_arrive_but_not_forever():
     started = time.monotonic()
     facts = collect(PagedApi({"replicasets": many(RECONCILED)}, endless), "backlog", timeout=0.3)
     assert time.monotonic() - started >= 3
-    assert facts.unread == {"backlog": "the time limit was reached"}
+    assert facts.unread == {"backlog": "the API responded too slowly; try again"}
 
 
 def test_time_spent_on_earlier_pages_does_not_count_as_waiting(monkeypatch):

@@ -124,6 +124,11 @@ def test_command_without_binaries_uses_recorded_names_and_never_passes(
     cluster.nodes[WORKER]["kubelet"]["arguments"].append("--containerd=x")
     code, report = run()
     assert (code, [item["nodes"] for item in report["findings"]]) == (1, [[], [WORKER]])
+    with cluster.stored() as stored:
+        stored["dns"] = {"imageTag": "v1.14.2"}
+    (tmp_path / "c.json").write_text(json.dumps(cluster.document))
+    cli.run(["upgrade-check", "--from", f"{tmp_path}/c.json", "--to=1.37"])
+    assert "kubectl -n kube-system edit cm kubeadm-config" in capsys.readouterr().err
 
 
 def test_patches_are_a_warning_and_belong_to_their_node(cluster):
