@@ -120,6 +120,16 @@ restart_pod() {
   systemctl start kubelet
 }
 
+# await_edit NAME: wait until the kubelet has replaced a static pod whose manifest was edited. Use this if the edit
+# takes the API server down: a kubelet that restarts without one would ignore the learner's correction.
+await_edit() {
+  local edited
+  edited=$(stat -c %.9Y "$MANIFESTS/$1.yaml" | tr -d .)
+  soon 90 "crictl pods -o json --state ready --namespace kube-system --name '^$1-' |
+    jq -e '[.items[].createdAt | tonumber] | min > $edited'"
+  [ "$1" != etcd ] || crictl pods -q --namespace kube-system --name '^kube-apiserver-' | xargs -r crictl rmp -f >/dev/null 2>&1 || true
+}
+
 # restart_unit NAME: restart a systemd unit, even if it has reached its start limit
 restart_unit() {
   systemctl reset-failed "$1" || true

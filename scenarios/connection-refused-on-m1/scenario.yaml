@@ -70,7 +70,7 @@ solutions:
       - where: m1
         do: |
           edit $MANIFESTS/kube-apiserver.yaml 's/--authorisation-mode=/--authorization-mode=/'
-          restart_pod kube-apiserver
+          api_ready
   - name:
       en: use an authorization configuration file
       ru: использовать файл конфигурации авторизации

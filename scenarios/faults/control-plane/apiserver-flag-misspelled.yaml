@@ -5,7 +5,7 @@ values:
   TYPO: [authorisation-mode, authorization-modes, autorization-mode]
 do: |
   edit $MANIFESTS/kube-apiserver.yaml 's/--authorization-mode=/--$TYPO=/'
-  restart_pod kube-apiserver
+  await_edit kube-apiserver
 complaint: api-down
 cause:
   en: The API server on `$TARGET` exits, because the flag `--authorization-mode` is misspelled as `--$TYPO`.

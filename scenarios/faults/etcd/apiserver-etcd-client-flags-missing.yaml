@@ -4,7 +4,7 @@ components: [kube-apiserver]
 where: one or all masters
 do: |
   edit $MANIFESTS/kube-apiserver.yaml '/--etcd-certfile=/d; /--etcd-keyfile=/d'
-  restart_pod kube-apiserver
+  await_edit kube-apiserver
 complaint: api-down
 cause:
   en: >

@@ -6,7 +6,7 @@ where: one or all masters
 do: |
   suites='"TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256","TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256"'
   edit $MANIFESTS/etcd.yaml "s|^    - --client-cert-auth=true|&\n    - --cipher-suites=$suites|"
-  restart_pod etcd
+  await_edit etcd
 complaint: api-down
 cause:
   en: >

@@ -8,7 +8,7 @@ values:
   DIRECTORY: [/var/lib/etcd-from-backup, /var/lib/etcd-restored, /data/etcd]
 do: |
   edit $MANIFESTS/etcd.yaml 's|--data-dir=/var/lib/etcd$|--data-dir=$DIRECTORY|'
-  restart_pod etcd
+  await_edit etcd
 complaint: api-down
 cause:
   en: >

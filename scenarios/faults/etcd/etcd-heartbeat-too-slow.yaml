@@ -6,7 +6,7 @@ values:
   INTERVAL: ["500", "250", "300"]
 do: |
   edit $MANIFESTS/etcd.yaml 's|^    - etcd$|&\n    - --heartbeat-interval=$INTERVAL|'
-  restart_pod etcd
+  await_edit etcd
 complaint: api-down
 cause:
   en: >

@@ -4,7 +4,7 @@ only: [etcd on masters]
 where: one or all masters
 do: |
   edit $MANIFESTS/etcd.yaml '/--listen-client-urls=/s|https://127.0.0.1:2379,||'
-  restart_pod etcd
+  await_edit etcd
 complaint: api-down
 cause:
   en: "`--listen-client-urls` of etcd on `$TARGET` lacks `https://127.0.0.1:2379`, to which the API server connects."

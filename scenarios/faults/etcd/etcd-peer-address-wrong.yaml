@@ -4,7 +4,7 @@ only: [etcd on masters]
 where: one or all masters
 do: |
   edit $MANIFESTS/etcd.yaml "s|--listen-peer-urls=.*|--listen-peer-urls=https://${ADDRESS%.*}.241:2380|"
-  restart_pod etcd
+  await_edit etcd
 complaint: api-down
 cause:
   en: etcd on `$TARGET` exits, because `--listen-peer-urls` has an address that does not belong to the node.

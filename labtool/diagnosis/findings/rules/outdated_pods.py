@@ -16,6 +16,10 @@ from labtool.model.plan.components import Component, RunsAs
 # Until it has registered its Node, a kubelet logs one of these errors at least this often.
 _UNREGISTERED = re.compile(r"Unable to register (node|mirror pod)")
 _REGISTRATION_SECONDS = 20
+_STUCK = (
+    "The kubelet has not reached the API since it started, so it replaces no pod. "
+    "Restart the kubelet, and remove the old pod with crictl rmp --force."
+)
 
 
 def ignores_manifest_edits(view: NodeView) -> bool:
@@ -50,7 +54,7 @@ def findings(view: NodeView) -> Iterator[Finding]:
             what,
             [name],
             f"crictl pods --name {name}",
-            details=("A kubelet that has not registered its Node since it started stops no pod.",),
+            details=(_STUCK,),
             outlook="",
             file=path,
         )
