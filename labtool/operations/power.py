@@ -90,7 +90,7 @@ def wait_ready(
         topology = joined_lab
         names = {node.name for node in joined_lab.nodes}
         restarted = replace(restarted, nodes=restarted.nodes & names)
-    elif topology.stock and (unjoined := blank.unjoined_hosts(topology, DockerProvider())):
+    elif unjoined := blank.unjoined_hosts(topology, DockerProvider()):
         nodes = tuple(node for node in topology.nodes if node.name not in unjoined)
         topology = replace(topology, nodes=nodes)
         restarted = restarted and replace(restarted, nodes=restarted.nodes - {*unjoined})

@@ -31,6 +31,7 @@ def recorded_calls(planned: Topology, monkeypatch: pytest.MonkeyPatch) -> list[A
     OneLab.topology = planned
     monkeypatch.setattr(selection, "DockerProvider", OneLab)
     monkeypatch.setattr(lab, "known", list)
+    monkeypatch.setattr("labtool.clients.kube.manual_upgrade.require_recorded", lambda *_: None)
     calls: list[Any] = []
 
     def adding(

@@ -398,7 +398,7 @@ def test_scenario_solution_lists_the_helpers_that_it_uses() -> None:
     )
     assert helpers == ["edit", "restart_pod", "$M1"]
     text = solution_text.describe(library.find("connection-refused-on-m1"), 1, "en", "shop")
-    assert f"edit, restart_pod: defined in {solution_text.helpers_file()}" in text.plain
+    assert f"edit, api_ready: defined in {solution_text.helpers_file()}" in text.plain
 
 
 def test_scenario_list_json_has_every_cka_scenario() -> None:
