@@ -90,7 +90,8 @@ def wait_ready(
         topology = joined_lab
         names = {node.name for node in joined_lab.nodes}
         restarted = replace(restarted, nodes=restarted.nodes & names)
-    elif unjoined := blank.unjoined_hosts(topology, DockerProvider()):
+    elif topology.spec.network.isolated:  # as a copy is, which can have blank hosts
+        unjoined = blank.unjoined_hosts(topology, DockerProvider())
         nodes = tuple(node for node in topology.nodes if node.name not in unjoined)
         topology = replace(topology, nodes=nodes)
         restarted = restarted and replace(restarted, nodes=restarted.nodes - {*unjoined})
