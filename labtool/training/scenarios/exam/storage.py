@@ -100,8 +100,7 @@ def reject_help(topology: Topology) -> None:
     if tasks and (not attempt or task_id(attempt.folder) in tasks):
         raise UsageError(
             "checks, hints and solutions are not available during an exam",
-            next_step=f"labtool exam next {topology.name}; after the last task, labtool exam end "
-            f"{topology.name}",
+            next_step=f"labtool exam next {topology.name}",
         )
 
 

@@ -237,7 +237,7 @@ def test_scenario_check_hint_and_solve_are_rejected_only_for_exam_tasks(
     monkeypatch.setattr(_labs, "find", lambda _: (desk.lab, desk.provider))
     desk.begin()
     assert cli.run(["scenario", verb]) == 2
-    assert "next: labtool exam next 3-master; after" in capsys.readouterr().err
+    assert "next: labtool exam next 3-master\n" in capsys.readouterr().err
     desk.answers[VOLUME.id] = []
     desk.play(VOLUME)
     assert cli.run(["scenario", verb]) == 0
