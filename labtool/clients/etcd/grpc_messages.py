@@ -55,7 +55,8 @@ _MESSAGES = {
     "Pair": "1:key:bytes 3:mod_revision:int64 5:value:bytes",
     "Pairs": "1:header:Header 2:kvs:Pair*",
     "Put": "1:key:bytes 2:value:bytes",
-    "Range": "1:key:bytes 2:range_end:bytes 4:revision:int64 7:serializable:bool",
+    "Range": "1:key:bytes 2:range_end:bytes 3:limit:int64 4:revision:int64 7:serializable:bool "
+    "8:keys_only:bool",
     "Revision": "1:revision:int64",
     "SetAlarm": "1:action:Action 2:memberID:uint64 3:alarm:Kind",
     "Status": "1:header:Header 2:version:string 3:dbSize:int64 4:leader:uint64 5:raftIndex:uint64 "

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import hashlib
-import re
 import shutil
 import time
 from collections.abc import Iterator, Sequence
@@ -16,8 +15,9 @@ from labtool.clients.etcd.cluster_status import ClusterStatus, MemberStatus
 from labtool.clients.etcd.target import Target
 from labtool.console import Console, counted, summarize
 from labtool.errors import LabtoolError
-from labtool.etcd.backups import certificates, directory, node_files
+from labtool.etcd.backups import certificates, directory, node_files, stored_cluster
 from labtool.etcd.backups.certificates import Certificates
+from labtool.etcd.backups.stored_cluster import StoredCluster
 from labtool.etcd.health.inventory_target import Nodes
 from labtool.etcd.health.node_facts import NodeFacts
 from labtool.model import Json
@@ -118,15 +118,14 @@ def back_up(etcd: Target, relay: Nodes, request: Request, console: Console) -> R
     valid = certificates.read(relay)
     with scratch.directory(shared=True) as private:
         download = snapshot.download(etcd, private / "etcd.db", console)
-        namespace = _system_namespace(etcd, download.member)
-        cluster = _identity(download.member, namespace)
+        with etcd.client(download.member.url) as client:
+            kubernetes = stored_cluster.find(client)
+        cluster = _identity(download.member, kubernetes)
         files = _Files()
         if request.recipients:
             files = _read_files(relay, download.cluster, request.recipients, console)
-            if namespace and not any(node.has_api for node in relay.machines):
-                files.gaps.append(
-                    "it lacks Kubernetes' keys; add the control-plane nodes to the inventory"
-                )
+            if kubernetes:
+                files.gaps.extend(_control_plane_gaps(relay, kubernetes))
         saved = snapshot.verify(etcd, download, console)
         gaps = [*filter(None, [saved.unproven]), *files.gaps]
         suffix = ".tar" if request.recipients else ".db"
@@ -143,17 +142,19 @@ def back_up(etcd: Target, relay: Nodes, request: Request, console: Console) -> R
     return Result(file, saved, sorted(files.nodes), removed, others, valid, gaps, faults)
 
 
-def _system_namespace(etcd: Target, member: MemberStatus) -> bytes:
-    """Return the stored namespace kube-system, which an etcd without Kubernetes lacks."""
-    with etcd.client(member.url) as client:
-        return client.get("/registry/namespaces/kube-system", serializable=True) or b""
-
-
-def _identity(member: MemberStatus, namespace: bytes) -> str:
+def _identity(member: MemberStatus, kubernetes: StoredCluster | None) -> str:
     """Return a digest that changes if etcd starts empty, which can keep its cluster ID."""
-    uid = re.search(rb"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}", namespace)
     cluster = member.status.cluster if member.status else ""
-    return hashlib.sha256(cluster.encode() + (uid[0] if uid else b"")).hexdigest()
+    return hashlib.sha256(cluster.encode() + (kubernetes.uid if kubernetes else b"")).hexdigest()
+
+
+def _control_plane_gaps(relay: Nodes, kubernetes: StoredCluster) -> Iterator[str]:
+    listed = sum(node.has_api for node in relay.machines)
+    if not listed:
+        yield "it lacks Kubernetes' keys; add the control-plane nodes to the inventory"
+    elif listed < kubernetes.api_servers:
+        servers = kubernetes.api_servers
+        yield f"the inventory lacks some of the {servers} API servers; add their hosts"
 
 
 def _read_files(

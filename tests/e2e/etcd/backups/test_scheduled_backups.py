@@ -209,7 +209,9 @@ def test_blank_host_replaces_one_node_and_later_writes_stay(site):
 def test_inventory_without_a_member_gives_no_good_backup(site):
     site.paste("grep -v ^m2 hosts.ini >fewer.ini")
     command = f"labtool etcd backup fewer -i fewer.ini --encrypt-to {site.public_key}"
-    assert "lacks some of the 3 etcd members" in site.paste(command, code=4).out
+    report = site.paste(command, code=4).out
+    assert "lacks some of the 3 etcd members" in report
+    assert "lacks some of the 3 API servers" in report
 
 
 def test_backup_of_new_data_removes_no_earlier_one(site):

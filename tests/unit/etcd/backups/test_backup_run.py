@@ -8,11 +8,12 @@ import pytest
 
 from labtool.console import Console
 from labtool.etcd.backups import directory, run
+from labtool.etcd.backups.stored_cluster import StoredCluster
 from labtool.etcd.health.node_facts import NodeFacts
 from labtool.operations.etcd.backup.snapshot import Download, SavedSnapshot
 from labtool.verdict import Verdict
 
-NAMESPACE = b"kube-system 0b1f6c1e-58c5-4d0c-9d55-6f0f3c1a7e21"
+KUBERNETES = StoredCluster(b"first", api_servers=1)
 ETCD, MASTER = NodeFacts("e1", has_member=True), NodeFacts("m1", has_api=True)
 
 
@@ -35,9 +36,9 @@ def back_up(tmp_path, monkeypatch):
     monkeypatch.setattr(run.node_files, "download", lambda *_: (None, b""))
     monkeypatch.setattr(run.archive, "write", lambda *_: None)
 
-    def call(*nodes, namespace=NAMESPACE, keep=1, recipients=("age1",)):
-        client = SimpleNamespace(get=lambda *_, **__: namespace)
-        etcd = SimpleNamespace(client=lambda _: nullcontext(client))
+    def call(*nodes, kubernetes=KUBERNETES, keep=1, recipients=("age1",)):
+        monkeypatch.setattr(run.stored_cluster, "find", lambda _: kubernetes)
+        etcd = SimpleNamespace(client=nullcontext)
         relay = SimpleNamespace(machines=nodes, members=("e1",), ssh=None)
         return run.back_up(etcd, relay, run.Request(tmp_path, keep, recipients), Console())
 
@@ -52,8 +53,13 @@ def test_backup_without_kubernetes_keys_does_not_replace_one_with_them(back_up, 
     assert [e.name for e in directory.entries(tmp_path) if e.is_good] == [complete.file.name]
 
 
+def test_backup_without_some_control_plane_nodes_is_unverified(back_up):
+    partial = back_up(ETCD, MASTER, kubernetes=StoredCluster(b"first", api_servers=2))
+    assert partial.gaps == ["the inventory lacks some of the 2 API servers; add their hosts"]
+
+
 def test_etcd_without_kubernetes_needs_no_control_plane_node(back_up, capsys):
-    assert back_up(ETCD, namespace=None).verdict is Verdict.HEALTHY
+    assert back_up(ETCD, kubernetes=None).verdict is Verdict.HEALTHY
     assert "warning" not in capsys.readouterr().err
 
 
@@ -62,7 +68,7 @@ def test_backups_that_are_never_pruned_are_kept_and_named(back_up):
     before_loss = back_up(ETCD, MASTER)
     assert before_loss.other_series == [plain.file.name]
 
-    after_loss = back_up(ETCD, MASTER, namespace=NAMESPACE.replace(b"0b", b"ff"))
+    after_loss = back_up(ETCD, MASTER, kubernetes=StoredCluster(b"second", 1))
     assert after_loss.as_dict()["other_series"] == [before_loss.file.name, plain.file.name]
     assert plain.file.name in list(after_loss.lines())[-1]
     assert (after_loss.removed, after_loss.verdict) == ([], Verdict.HEALTHY)
