@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
-from labtool.clients.nodes.services import API
+from labtool.clients.nodes.services import API, ETCD
 from labtool.etcd.runbook import choices, renewal
 from labtool.etcd.runbook.choices import Backup
 from labtool.etcd.runbook.decision import Action, Decision, raised_quota
@@ -123,7 +123,26 @@ def notes(decision: Decision) -> list[str]:
             "The hosts get the configuration from the time of the backup, without later changes.",
         ]
     per_member = (note for member in decision.members for note in _member_notes(decision, member))
-    return [*_host_notes(decision), *_action_notes(decision), *per_member]
+    return [*_api_notes(decision), *_host_notes(decision), *_action_notes(decision), *per_member]
+
+
+def _api_notes(decision: Decision) -> Iterator[str]:
+    """Name the API servers whose failure etcd does not explain."""
+    serving = {m.name for m in decision.members if m.has_quorum and not m.alarms}
+    down = [
+        node.name
+        for node in decision.nodes
+        if node.should_serve_api
+        and node.name not in decision.stopped_clients
+        and API not in node.facts["running"]
+        and (node.name in serving if node.running(ETCD) else serving)
+    ]
+    if down:
+        yield (
+            f"No API server is running on {join_names(down)}, although etcd has quorum. This "
+            "runbook changes no setting of an API server, so first look for the cause with "
+            "`labtool status --inventory`."
+        )
 
 
 def _host_notes(decision: Decision) -> Iterator[str]:

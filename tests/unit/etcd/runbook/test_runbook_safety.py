@@ -11,7 +11,7 @@ import pytest
 
 from labtool.clients.nodes.services import API, Service
 from labtool.errors import LabtoolError
-from labtool.etcd.runbook import choices, decision, nodes, renewal, shell, stages
+from labtool.etcd.runbook import choices, decision, findings, nodes, renewal, shell, stages
 from labtool.etcd.runbook.survey import Member
 from labtool.model.pki.certificates import new_key, self_signed
 from labtool.node_scripts import etcd_wal
@@ -26,7 +26,7 @@ def member(number, revision, index=None, objects=None, cluster="c", **outputs):
     log = {"member": str(number), "cluster": cluster, "term": 2, "index": database["index"]}
     copy = {**database, "objects": {"/registry/secrets/": objects or {}}}
     copy |= {"deleted": {}, "compacted": 0}
-    files = {"database": database, "log": log, "exists": True}
+    files = {"database": database, "log": log, "exists": True, "nearby": {}}
     return Member(node, files, {"method": "log", **outputs}, copy)
 
 
@@ -77,6 +77,22 @@ def test_user_chooses_if_a_majority_was_restored_with_the_same_ids():
     restored = [member(n, 10**9, index=9, objects=old) for n in (1, 2)]
     with pytest.raises(LabtoolError, match=r"n3 has data that n. lacks"):
         choices.select([*restored, member(3, 90, objects={**old, "c": "80:ccc"})], None, None)
+
+
+@pytest.mark.parametrize(
+    ("running", "outputs", "is_noted"),
+    [({}, {"quorum": "yes"}, True), ({API: {}}, {"quorum": "yes"}, False), ({}, {}, False)],
+)
+def test_runbook_names_an_api_server_whose_failure_etcd_does_not_explain(
+    running, outputs, is_noted
+):
+    first = member(1, 90, **outputs)
+    api = Service(API, API, {}, {}, (), manifest="/etc/kubernetes/manifests/kube-apiserver.yaml")
+    node = replace(first.node, services=(*first.node.services, api), facts={"running": running})
+    repair = decision.Decision(
+        decision.Action.REPAIR, decision.Request(), [node], [replace(first, node=node)], ()
+    )
+    assert ("No API server is running on n1" in " ".join(findings.notes(repair))) == is_noted
 
 
 OLD = {"a": "5:aaa", "b": "6:bbb", "d": "7:ddd"}
