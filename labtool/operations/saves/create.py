@@ -29,7 +29,9 @@ lazy from labtool.clients.kube import readiness
 _HARMLESS_PAUSE_SECONDS = 3
 
 
-def save_lab(topology: Topology, console: Console, name: str, *, replace: bool) -> Save:
+def save_lab(
+    topology: Topology, console: Console, name: str, *, replace: bool, quick: bool = True
+) -> Save:
     """Save a lab, whether it is running or stopped.
 
     Args:
@@ -37,6 +39,7 @@ def save_lab(topology: Topology, console: Console, name: str, *, replace: bool) 
         console: receives progress output.
         name: the save's name.
         replace: whether to overwrite an existing save of that name.
+        quick: whether to prepare quick resets to the save.
 
     Raises:
         UsageError: the name is invalid or taken, or the lab cannot be saved.
@@ -58,7 +61,7 @@ def save_lab(topology: Topology, console: Console, name: str, *, replace: bool) 
         states = provider.states(topology)
         _require_nodes_intact(topology, states)
         unready = _unready_reasons(topology, states)
-        prepared = checkpoint.prepare(topology, provider, name, unready, console)
+        prepared = quick and checkpoint.prepare(topology, provider, name, unready, console)
         with catalog.new_save(topology.name, name) as directory:
             state_directory.pack(lab.state(topology), directory / catalog.STATE_ARCHIVE)
             images = {n.name: provider.image(n) for n in topology.nodes}

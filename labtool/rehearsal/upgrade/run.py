@@ -80,7 +80,7 @@ def _rehearse(
     changed = settings.changes(settings.of_cluster(initial), settings.of_cluster(copy.setup))
     corrections = (*map(str, changed), *settings.object_changes(initial, copy.setup))
     prediction = _prediction(made, copy, targets[-1], console)
-    save_lab(copy.topology, console, SAVE, replace=True)
+    save_lab(copy.topology, console, SAVE, replace=True, quick=False)
     passing = _verify(copy.topology, console)
     not_rehearsed = list(_gaps(made, passing))
     has_fewer_nodes = len(copy.topology.cluster_nodes) < len(made.original.topology.cluster_nodes)
