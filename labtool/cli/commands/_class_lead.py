@@ -157,9 +157,9 @@ def start(
     console.info(
         f"Started the exam for {counted(len(students), 'student')}: "
         f"{counted(len(class_exam.tasks), 'task')} in {class_exam.minutes:g} min, "
-        f"seed {class_exam.seed}. next: labtool class status {name}, and finally "
-        f"labtool class exam end {name}"
+        f"seed {class_exam.seed}. To grade it: labtool class exam end {name}"
     )
+    console.info(f"next: labtool class status {name}")
 
 
 start.params += _DRAW_OPTIONS
