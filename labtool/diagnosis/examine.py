@@ -133,9 +133,11 @@ def _redacted_values[Values: (Setting, Stated)](
 def _redacted_repair(repair: Repair, clean: Callable[[str], str]) -> Repair:
     def clean_block(text: str) -> str:
         """Keep the lines of a value only if nothing is redacted, with or without line breaks."""
-        line = " ".join(clean(text).split())
-        is_clean = clean(text) == text.replace("\n", " ") and clean(line) == line
-        return text if is_clean else clean(line)
+        cleaned = clean(text)
+        line = " ".join(cleaned.split())
+        cleaned_line = clean(line)
+        is_clean = cleaned == text.replace("\n", " ") and cleaned_line == line
+        return text if is_clean else cleaned_line
 
     settings = tuple(_redacted_values(setting, clean_block) for setting in repair.settings)
     # A redacted command would write the mark instead of the value.
