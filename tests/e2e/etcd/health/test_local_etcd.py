@@ -679,7 +679,7 @@ class FakeLab:
 
     name = "local"
 
-    def stop_etcd(self) -> None:
+    def stop_etcd(self, **_: bool) -> None:
         """Do nothing, because the test has stopped the members."""
 
     stop_control_plane = stop_etcd
