@@ -402,5 +402,5 @@ def test_mac_reads_a_backup_in_the_controller_container(directory, listener, tmp
     with socket.socket() as stopped_etcd:
         stopped_etcd.bind(("127.0.0.1", 0))
         endpoints = f"--endpoints=http://127.0.0.1:{stopped_etcd.getsockname()[1]}"
-        assert {*check(mac, "backup.db", KEY, endpoints, "--only=B1", code=1)} == {"ok", "skipped"}
+        assert {*check(mac, "backup.db", KEY, endpoints, "--only=B1", code=4)} == {"ok", "skipped"}
     assert not connections(listener)
