@@ -104,6 +104,13 @@ def test_metrics_addon_serves_kubectl_top_and_autoscaling(addons_lab: Lab) -> No
     addons_lab.verified("METRICS")
     assert "w1" in addons_lab.kubectl("top", "nodes").out
     assert "coredns" in addons_lab.kubectl("top", "pods", "-A").out
+    # The API server merges the add-on's schema into its own, so an invalid one breaks both.
+    until(
+        lambda: "NodeMetrics" in addons_lab.kubectl("get", "--raw", "/openapi/v2").out,
+        90,
+        "the OpenAPI document has the metrics API",
+    )
+    addons_lab.kubectl("explain", "nodes.spec", "--output=plaintext-openapiv2")
     addons_lab.kubectl("apply", "-f", "-", stdin=LOAD)
 
     def pods() -> list[str]:
