@@ -64,10 +64,15 @@ def _redact_secret(obj: dict[str, Any]) -> None:
     obj["metadata"].pop("annotations", None)  # these can repeat the values
 
 
+def redact_config_data(data: dict[str, str]) -> dict[str, str]:
+    """Return what may be sent of a component's ConfigMap, whose values are files or settings."""
+    return {key: redact_setting(key, redact_file(key, text)) for key, text in data.items()}
+
+
 def _redact_config_map(obj: dict[str, Any]) -> None:
     name = f"{obj['metadata'].get('namespace')}/{obj['metadata'].get('name')}"
-    is_needed = COMPONENT_CONFIG.fullmatch(name)
-    for key, text in obj.get("data", {}).items():
-        obj["data"][key] = redact_setting(key, redact_file(key, text)) if is_needed else ""
+    if data := obj.get("data"):
+        is_needed = COMPONENT_CONFIG.fullmatch(name)
+        obj["data"] = redact_config_data(data) if is_needed else dict.fromkeys(data, "")
     for key in obj.get("binaryData", ()):
         obj["binaryData"][key] = ""

@@ -16,8 +16,11 @@ from labtool.diagnosis.facts.parts import TEST_NAMESPACE, namespaces
 from labtool.diagnosis.facts.work_facts import last_change
 from labtool.model import Json
 from labtool.model.plan.topology import Topology
-from labtool.node_scripts.config_redaction import redact_file
-from labtool.node_scripts.object_redaction import COMPONENT_CONFIG, redact_object
+from labtool.node_scripts.object_redaction import (
+    COMPONENT_CONFIG,
+    redact_config_data,
+    redact_object,
+)
 
 if TYPE_CHECKING:
     from labtool.clients.kube.json_client import Api
@@ -92,7 +95,7 @@ def content(kind: str, name: str, obj: Json) -> Json:
     fields = _stable(redact_object({k: v for k, v in obj.items() if k not in ignored}))
     if kind == "configmap":
         data = obj.get("data", {}) if COMPONENT_CONFIG.fullmatch(name) else {}
-        return {"data": {key: redact_file(key, text) for key, text in data.items()}}
+        return {"data": redact_config_data(data)}
     if kind == "namespace":
         return {"metadata": {"labels": obj["metadata"].get("labels", {})}}
     managers = obj["metadata"].get("managedFields", ())

@@ -33,8 +33,7 @@ from labtool.model.plan.topology import Topology
 from labtool.model.spec import known_names
 from labtool.model.spec.networks import host_port
 from labtool.node_scripts import loader, setup_probe
-from labtool.node_scripts.config_redaction import redact_file
-from labtool.node_scripts.object_redaction import redact_object
+from labtool.node_scripts.object_redaction import redact_config_data, redact_object
 from labtool.node_scripts.redaction import redact_variable
 from labtool.provision.providers import NodeAccess
 
@@ -249,7 +248,7 @@ def _config_maps(api: Api) -> list[Json]:
             "kind": "ConfigMap",
             "metadata": _metadata(obj),
             **({"immutable": True} if obj.get("immutable") else {}),
-            "data": {key: redact_file(key, text) for key, text in obj.get("data", {}).items()},
+            "data": redact_config_data(obj.get("data", {})),
         }
         for obj in filter(None, map(api.find, paths))
     ]

@@ -20,7 +20,7 @@ from labtool.cli import dispatch
 from labtool.cli.commands import _inventory, _labs
 from labtool.diagnosis import commands, examine
 from labtool.diagnosis.diagram import monitor
-from labtool.diagnosis.facts import setup_reader
+from labtool.diagnosis.facts import contents, setup_reader
 from labtool.diagnosis.facts.observation import Observation
 from labtool.diagnosis.saved import json_file, storage
 from labtool.diagnosis.saved.model import Inspection, Overview
@@ -127,6 +127,14 @@ def test_ssh_login_is_in_the_live_repair_but_not_in_the_file(tmp_path, monkeypat
     assert "ssh ops@own bash" in out
     assert "differs" not in err
     assert "ops@own" not in (tmp_path / "lab.json").read_text()
+
+
+def test_every_reader_redacts_a_password_in_a_components_config_map():
+    files = {"Corefile": ".:53 {\n  cache 30\n}\n", "kubeconfig.conf": "kind: Config\n"}
+    config_map = {"metadata": {"name": "coredns"}, "data": files | {"password": SECRET}}
+    for_copy, *_ = setup_reader._config_maps(SimpleNamespace(find=lambda _: config_map))
+    for_baseline = contents.content("configmap", "kube-system/coredns", config_map)
+    assert for_copy["data"] == for_baseline["data"] == files | {"password": "REDACTED"}
 
 
 def test_resaved_and_compressed_copies_have_the_same_content(text):
