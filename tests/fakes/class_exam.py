@@ -104,7 +104,8 @@ class World:
         with suppress(Killed):
             code = cli.run(line.split())
         self.steps_left, self.interrupted = -1, False
-        self.output = " ".join("".join(self.capsys.readouterr()).split())
+        self.captured = self.capsys.readouterr()
+        self.output = " ".join("".join(self.captured).split())
         assert code != 3, self.output
         return code
 

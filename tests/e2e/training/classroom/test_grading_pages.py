@@ -33,9 +33,10 @@ def _private_state(tmp_path, monkeypatch):
 def open_page(world, host, monkeypatch):
     """A function that opens a link. Both students have solved a task whose checks cannot run."""
 
-    def run_in_process(argv, stderr, **_):
+    def run_in_process(argv, stdout, stderr, **_):
         code = world.run(" ".join(argv[argv.index("labtool") + 1 :]))
-        stderr.write(world.output.encode())
+        stdout.write(world.captured.out.encode())
+        stderr.write(world.captured.err.encode())
         return SimpleNamespace(returncode=code, poll=lambda: code, wait=lambda: code)
 
     def open_link(token):
