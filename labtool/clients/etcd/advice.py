@@ -111,6 +111,7 @@ def _restore_command(lab: Topology) -> str:
 
 
 def _recovery(origin: Origin, evidence: DataEvidence) -> str:
-    if lab := _managed_lab(origin):
-        return f"labtool etcd snapshot {lab.name} && {last_resort(lab)}"
+    # The recovery takes its own snapshot. `etcd snapshot` cannot verify one without a quorum.
+    if _managed_lab(origin):
+        return last_resort(origin)
     return f"to recover from {join_names(evidence.good)}, get a runbook: {runbook(origin)}"

@@ -57,9 +57,9 @@ def wait_for_advice(status, text):
 
 def follow_status(lab, directory, command):
     cause = wait_for_advice(lambda: lab.run("status", "--json", code=None), command)
-    backup, repair = (shlex.split(step)[1:] for step in cause["next_step"].split(" && "))
-    lab.cli.run(*backup, cwd=directory)
-    assert list(directory.glob("*.db"))
+    *backups, repair = (shlex.split(step)[1:] for step in cause["next_step"].split(" && "))
+    for backup in backups:
+        lab.cli.run(*backup, cwd=directory)
     lab.cli.run(*repair, "--yes", cwd=directory)
 
 
@@ -88,6 +88,7 @@ def test_advice_replaces_a_damaged_member(ha_lab, tmp_path):
     with keeping_data(ha_lab, "m2"):
         ha_lab.script("m2", DAMAGE)
         follow_status(ha_lab, tmp_path, "etcd replace")
+        assert list(tmp_path.glob("*.db"))
 
 
 def test_advice_recovers_from_a_rack_failure(ha_lab, tmp_path):

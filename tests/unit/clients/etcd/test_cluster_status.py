@@ -387,7 +387,7 @@ def test_quorum_of_emptied_etcd_members_is_reported_as_data_mismatch() -> None:
         "DATA MISMATCH on m2, m3: missing writes that m1 had applied by revision 100"
     )
     assert "they started empty" in lines[0]
-    assert lines[-1].startswith("next: labtool etcd snapshot lab && labtool etcd recover lab")
+    assert lines[-1].startswith("next: labtool etcd recover lab")
     assert quorum.quorum(cluster).lost_data
     assert not overview.healthy(cluster)
     assert overview.as_dict(cluster)["quorum"]["behind"] == ("m2", "m3")

@@ -181,7 +181,7 @@ def test_data_that_cannot_be_opened_is_not_taken_for_damaged(reason):
 @pytest.mark.parametrize(
     ("cluster", "step"),
     [
-        (lab, "labtool etcd snapshot lab && labtool etcd recover lab"),
+        (lab, "labtool etcd recover lab"),
         (own_cluster, "to recover from m1, get a runbook: labtool etcd recover -i "),
     ],
 )
@@ -197,7 +197,7 @@ def test_lost_quorum_comes_first_and_the_survivor_is_backed_up(cluster, step):
 def test_two_empty_members_with_new_addresses_need_a_recovery():
     (cause,) = causes(load("etcd-down-after-rack-failure"))
     assert "m1 and m3 was emptied" in cause.what
-    assert re.fullmatch(r"labtool etcd snapshot .* etcd recover \S+", cause.next_step)
+    assert re.fullmatch(r"labtool etcd recover \S+", cause.next_step)
 
 
 def test_stopped_member_is_started_before_a_damaged_one_is_replaced():
@@ -293,7 +293,8 @@ def test_missing_fact_never_leads_to_advice_that_replaces_data(name):
     # Only etcd's findings give such advice, so the loop below need not repeat the whole diagnosis.
     assert {*replacements(recording)} <= justified
     for fix in justified:
-        assert "snapshot" in REPLACES_DATA.split(fix)[0] or "runbook" in fix
+        takes_own_snapshot = "runbook" in fix or fix == f"labtool etcd recover {topology.name}"
+        assert takes_own_snapshot or "snapshot" in REPLACES_DATA.split(fix)[0]
         assert "labtool etcd" in fix or "runbook" in fix
     for fact, *reduced in without_each_fact(topology, observation):
         assert replacing_fixes(*reduced) <= justified, fact
