@@ -162,7 +162,8 @@ def test_etcd_recover_uses_a_stopped_member_that_is_ahead_of_the_survivor(ha_lab
         stop_member("m2")
         stop_member("m3")
         ha_lab.on("m1", "nft", "delete table inet lag")
-        assert "the data of m1" not in etcd(ha_lab, "recover", "--yes").err
+        recovery = etcd(ha_lab, "recover", "--yes")
+        assert "the data of m1" not in recovery.err, str(recovery)
         assert ha_lab.etcdctl("m1", "get", "late", "--print-value-only").out == "kept\n"
         ha_lab.etcdctl("m1", "del", "late")
         assert_healthy(ha_lab, "ETCD", "APISERVER")
