@@ -161,6 +161,9 @@ def test_etcd_recover_uses_a_stopped_member_that_is_ahead_of_the_survivor(ha_lab
         )
         stop_member("m2")
         stop_member("m3")
+        # The other nodes' kernels would still deliver the write over an open connection.
+        streams = "ss", "-Htn", "state", "established", "dport", "2380"
+        until(lambda: not ha_lab.on("m1", *streams).out, 60, "m1 closes its peer connections")
         ha_lab.on("m1", "nft", "delete table inet lag")
         recovery = etcd(ha_lab, "recover", "--yes")
         assert "the data of m1" not in recovery.err, str(recovery)
