@@ -21,7 +21,9 @@ from labtool.rehearsal.copy import images
 from labtool.rehearsal.original import Original
 from labtool.rehearsal.upgrade import procedure
 
-_DRAIN_SECONDS = 60
+# After an API outage, a kubelet can take a minute to watch its pods again. They then have their
+# grace period, by default 30 seconds.
+_DRAIN_SECONDS = 180
 _WORKER_IMAGES = ("coredns", "kube-proxy", "pause")
 _DEFAULT_REPOSITORY = "registry.k8s.io"
 # kubectl prints this while a PodDisruptionBudget rejects an eviction.
