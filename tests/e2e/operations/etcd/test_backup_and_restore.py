@@ -17,9 +17,11 @@ MASTERS = ("m1", "m2", "m3")
 DISK_CHECKS = {"S10"}
 
 
-DROP_PEER_TRAFFIC = (
+# A dropped packet would be sent again once the rule is gone, even after its member has stopped.
+REJECT_PEER_TRAFFIC = (
     "add table inet lag; add chain inet lag input { type filter hook input priority -10; }; "
-    "add rule inet lag input tcp dport 2380 drop; add rule inet lag input tcp sport 2380 drop"
+    "add rule inet lag input tcp dport 2380 reject with tcp reset; "
+    "add rule inet lag input tcp sport 2380 reject with tcp reset"
 )
 
 
@@ -155,15 +157,12 @@ def test_etcd_recover_uses_a_stopped_member_that_is_ahead_of_the_survivor(ha_lab
 
     with ha_lab.at_risk():
         # m1 must keep running, because a member that starts without a quorum serves no client.
-        ha_lab.on("m1", "nft", DROP_PEER_TRAFFIC)
+        ha_lab.on("m1", "nft", REJECT_PEER_TRAFFIC)
         until(
             lambda: not ha_lab.etcdctl("m2", "put", "late", "kept", code=None).code, 30, "a write"
         )
         stop_member("m2")
         stop_member("m3")
-        # The other nodes' kernels would still deliver the write over an open connection.
-        streams = "ss", "-Htn", "state", "established", "dport", "2380"
-        until(lambda: not ha_lab.on("m1", *streams).out, 60, "m1 closes its peer connections")
         ha_lab.on("m1", "nft", "delete table inet lag")
         recovery = etcd(ha_lab, "recover", "--yes")
         assert "the data of m1" not in recovery.err, str(recovery)
