@@ -37,7 +37,8 @@ def client(request, tmp_path):
 @pytest.mark.parametrize("prefix", ["/registry", "/clusters/a", ""], ids=["default", "own", "root"])
 def test_cluster_is_found_below_any_prefix(client, prefix):
     assert stored_cluster.find(client) is None
-    client.put("/vault/core/keyring", "another application")
+    for key in ("/a-flag", "/calico/ipam/v2/host", "/calico/resources/v3", "/vault/core/keyring"):
+        client.put(key, "another application")
     assert stored_cluster.find(client) is None
 
     client.put(f"{prefix}/apiregistration.k8s.io/apiservices/v1.", "{}")
