@@ -52,7 +52,7 @@ def test_rewritten_lab_still_matches_the_label_of_its_network(file):
 
 
 def test_lab_from_before_a_component_was_pinned_opens(file):
-    released = json.loads(file.read_bytes())
+    released = json.loads(file.read_bytes()) | {"schema": 1}
     for name in ("kube_network_policies", "calico", "cilium"):
         released["versions"].pop(name, None)
     assert Topology.from_dict(released).versions.calico == "v3.32.1"
