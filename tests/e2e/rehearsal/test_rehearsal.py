@@ -125,6 +125,9 @@ def original(labs):
 def terminal(original, tmp_path_factory):
     directory = tmp_path_factory.mktemp("operator")
     operator = Operator(original, directory, over_ssh=True)
+    # Until its clients have reconnected, a healthy cluster can still lose the kubernetes Service.
+    uptime = "ps -o etimes= -p $(pidof -s kube-apiserver) || echo 0"
+    until(lambda: int(original.script("m1", uptime)) > 120, 300, "the API server has settled")
     operator.wait_until_healthy(180)
     return operator, directory
 
