@@ -73,11 +73,11 @@ def diagnose(
     causes = messages.to_causes(topology, explanations, facts)
     if not has_passed:
         causes = quorum_loss.put_first(topology, observation, causes)
-    notes = (*_caveats(topology, observation, causes), *_notes(topology, observation, unused))
+    notes = (*caveats(topology, observation, causes), *_notes(topology, observation, unused))
     return Diagnosis(repairs.without_repeated_scripts(causes, scripts), notes)
 
 
-def _caveats(topology: Topology, observation: Observation, causes: Sequence[Cause]) -> list[Note]:
+def caveats(topology: Topology, observation: Observation, causes: Sequence[Cause]) -> list[Note]:
     """Warn if an unconfirmed cause may be the very repair that has just ended an API outage."""
     api_uptime = symptoms.reconnecting_seconds(observation)
     if not api_uptime or all(cause.confidence is Confidence.CONFIRMED for cause in causes):

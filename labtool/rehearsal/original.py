@@ -7,10 +7,12 @@ from datetime import UTC, datetime
 
 from labtool import parallel
 from labtool.clients.kube import blank
+from labtool.diagnosis import diagnose
 from labtool.diagnosis.facts import collect, setup_reader
 from labtool.diagnosis.facts.manifests import manifest_flags
 from labtool.diagnosis.facts.observation import Observation
 from labtool.diagnosis.facts.setup import NodeSetup, Setup
+from labtool.diagnosis.root_cause.model import Cause
 from labtool.diagnosis.saved.model import Inspection, Overview
 from labtool.errors import LabtoolError, UsageError
 from labtool.model.plan import api_urls
@@ -38,6 +40,11 @@ class Original:
         pods = manifest_flags(node.manifest("kube-controller-manager")).get("cluster-cidr")
         services = manifest_flags(node.manifest("kube-apiserver")).get("service-cluster-ip-range")
         return pods or stored.get("podSubnet") or "", services or stored.get("serviceSubnet") or ""
+
+    def caveat(self, cause: Cause) -> str:
+        """Return why a fault may end without a repair, or ""."""
+        notes = diagnose.caveats(self.topology, self.observation, [cause])
+        return "; ".join(note.what for note in notes)
 
     def as_inspection(self) -> Inspection:
         """Return it in the form of a saved observation."""

@@ -64,7 +64,9 @@ class Cluster:
             raise NoRepairError(f"labtool could not read the control plane on {summarize(unread)}")
         for cause in examine.replay(self.original.as_inspection()).causes:
             if cause.component != HOST:
-                raise NoRepairError(f"the cluster has a fault: {cause.what}")
+                raise NoRepairError(
+                    self.original.caveat(cause) or f"the cluster has a fault: {cause.what}"
+                )
 
     def require_kubeadm(self, alternative: str) -> None:
         """Refuse if Kubespray's next run would undo the change."""

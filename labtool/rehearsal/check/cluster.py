@@ -49,7 +49,8 @@ def health(original: Original) -> Iterator[Finding]:
     causes = [cause for cause in diagnosis.causes if cause.component != HOST]
     for cause in causes:
         what = f"the cluster has a fault: {cause.what}"
-        yield Finding("upgrade-cluster-broken", Severity.BLOCKER, what, advice, cause.nodes)
+        next_step = original.caveat(cause) or advice
+        yield Finding("upgrade-cluster-broken", Severity.BLOCKER, what, next_step, cause.nodes)
     for note in (note for note in diagnosis.notes if note.urgent):
         yield Finding("upgrade-cluster-broken", Severity.WARNING, note.what, advice, field=note.id)
     for node in original.setup.objects["nodes"]:

@@ -14,6 +14,7 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
 from labtool import cli, paths
 from labtool.operations.etcd.backup import archive, snapshot_keys
+from labtool.rehearsal.copy import record as copy_record
 from labtool.training.classroom import record
 from labtool.training.scenarios import attempts, exam, progress, score_history
 from tests.helpers.checkout import ROOT
@@ -67,6 +68,14 @@ def test_encrypted_backup_has_its_snapshot_nodes_and_keys(tmp_path):
         released = json.loads(backup.read("backup.json.age"))["nodes"]
         assert_keeps({name: asdict(node) for name, node in backup.nodes.items()}, released)
         assert [key.name for key in backup.encryption_keys()] == ["first"]
+
+
+def test_copy_remembers_its_original():
+    name = "e2e-c8ac-master-copy"
+    copy, released = copy_record.read(name), stored(f"labs/{name}/copy/record.json")
+    assert_keeps({"originals": copy.originals, "differences": copy.differences}, released)
+    assert_keeps(copy.logins, stored(f"labs/{name}/copy/logins.json"))
+    assert copy.original.setup.nodes.keys() == copy.initial.setup.nodes.keys() == {"m1", "w1"}
 
 
 def test_status_reads_the_saved_observation(capsys):

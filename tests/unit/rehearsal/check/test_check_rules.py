@@ -8,12 +8,14 @@ import pytest
 from labtool import cli
 from labtool.console import Console
 from labtool.diagnosis.findings import catalog
+from labtool.diagnosis.saved import storage
 from labtool.errors import ArtifactError, UsageError
 from labtool.model.spec import versions
-from labtool.rehearsal import check
+from labtool.rehearsal import check, original
 from labtool.rehearsal.check import forecast, kubelet
 from labtool.rehearsal.check.result import Finding, Gap, Result, Severity
 from labtool.verdict import Verdict
+from tests.helpers.checkout import ROOT
 from tests.helpers.originals import MASTER, WORKER, Cluster
 
 TARGET = versions.pinned("1.37")
@@ -56,6 +58,16 @@ def test_fault_of_the_diagnosis_is_reported(cluster):
         "health": None,
     }
     assert findings(cluster) == [("cluster-broken", BLOCKER)]
+
+
+def test_fault_while_clients_reconnect_to_the_api_asks_for_another_check_and_no_repair():
+    file = ROOT / "tests/released/0.7/state/labs/e2e-c8ac-master-copy/copy/original.json.gz"
+    restarted = original.from_file(storage.read(file), file.name)
+    result = Result.of("v1.36.8", [TARGET.kubernetes], check.observed(restarted, (TARGET,)))
+    text = "\n".join(check.lines(result))
+    assert "Blocker: the cluster has a fault: m1 cannot connect to the kubernetes Service" in text
+    assert "next: the API server started 16 s ago" in text
+    assert "repair it" not in text
 
 
 def test_catalog_lists_exactly_the_ids_of_the_rules():
