@@ -2,7 +2,24 @@
 
 from __future__ import annotations
 
+import json
+import shutil
+from pathlib import Path
 from typing import Any
+
+from labtool import paths
+
+
+def copy_state(released: Path) -> None:
+    """Make a copy of a released state directory the current one."""
+    shutil.copytree(released, paths.state_dir())
+    for file in paths.state_dir().rglob("*.json"):
+        file.write_text(file.read_text().replace("/srv/state", str(paths.state_dir())))
+
+
+def stored(name: str) -> Any:
+    """Return a JSON file of the state directory, without migrating it."""
+    return json.loads((paths.state_dir() / name).read_bytes())
 
 
 def assert_keeps(current: Any, released: Any, path: str = "") -> None:

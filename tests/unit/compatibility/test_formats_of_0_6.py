@@ -29,7 +29,7 @@ from labtool.training.classroom import record
 from labtool.training.scenarios import attempts, exam, progress, score_history
 from tests.helpers.checkout import ROOT
 from tests.helpers.plans import plan
-from tests.helpers.released import assert_keeps
+from tests.helpers.released import assert_keeps, copy_state, stored
 
 FILES = ROOT / "tests/released/0.6/state"
 TASK = "container-exit-code-137"
@@ -38,14 +38,8 @@ QUIET = Console(quiet=True)
 
 @pytest.fixture(autouse=True)
 def _state_directory():
-    shutil.copytree(FILES, paths.state_dir())
+    copy_state(FILES)
     shutil.copy(FILES.with_name("snapshot.db.keys"), paths.state_dir())
-    for file in paths.state_dir().rglob("*.json"):
-        file.write_text(file.read_text().replace("/srv/state", str(paths.state_dir())))
-
-
-def stored(name):
-    return json.loads((paths.state_dir() / name).read_bytes())
 
 
 def contents():

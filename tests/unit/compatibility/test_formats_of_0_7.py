@@ -5,33 +5,26 @@ as are the contents of the backup. The student of `k8s-1` is taking the second e
 """
 
 import json
-import shutil
 from dataclasses import asdict
 
 import pytest
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
-from labtool import cli, paths
+from labtool import cli
 from labtool.operations.etcd.backup import archive, snapshot_keys
 from labtool.rehearsal.copy import record as copy_record
 from labtool.training.classroom import record
 from labtool.training.scenarios import attempts, exam, progress, score_history
 from tests.helpers.checkout import ROOT
-from tests.helpers.released import assert_keeps
+from tests.helpers.released import assert_keeps, copy_state, stored
 
 FILES = ROOT / "tests/released/0.7"
 
 
 @pytest.fixture(autouse=True)
 def _state_directory():
-    shutil.copytree(FILES / "state", paths.state_dir())
-    for file in paths.state_dir().rglob("*.json"):
-        file.write_text(file.read_text().replace("/srv/state", str(paths.state_dir())))
-
-
-def stored(name):
-    return json.loads((paths.state_dir() / name).read_bytes())
+    copy_state(FILES / "state")
 
 
 def test_class_keeps_every_field():
