@@ -14,7 +14,7 @@ pytestmark = [pytest.mark.e2e, pytest.mark.settings, pytest.mark.feature("import
 HEAD = "kind: Cluster\napiVersion: kind.x-k8s.io/v1alpha4\n"
 AUDIT_POLICY = "apiVersion: audit.k8s.io/v1\nkind: Policy\nrules: [{level: Metadata}]\n"
 CONFIG = """\
-featureGates: {EphemeralContainers: true}
+featureGates: {ContextualLogging: false}
 containerdConfigPatches:
 - |
   [plugins."io.containerd.grpc.v1.cri".registry.mirrors."images.test"]

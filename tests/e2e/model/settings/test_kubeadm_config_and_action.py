@@ -47,13 +47,13 @@ etcd:
   local:
     extraArgs:
       - {{name: quota-backend-bytes, value: "4294967296"}}
-      - {{name: experimental-compaction-batch-limit, value: "500"}}
+      - {{name: compaction-batch-limit, value: "500"}}
 ---
 apiVersion: kubelet.config.k8s.io/v1beta1
 kind: KubeletConfiguration
 maxPods: 60
 clusterDNS: [127.9.9.10]
-featureGates: {{EphemeralContainers: true, InPlacePodVerticalScaling: false}}
+featureGates: {{ContextualLogging: false}}
 evictionHard: {{}}
 ---
 apiVersion: kubeproxy.config.k8s.io/v1alpha1
@@ -88,6 +88,7 @@ def test_lab_from_a_kubeadm_configuration_has_its_settings(labs: Labs, tmp_path:
     assert flags.count("--service-account-issuer=") == 2
     configz = lab.kubectl("get", "--raw", "/api/v1/nodes/m1/proxy/configz").data
     assert not configz["kubeletconfig"].get("evictionHard")
+    assert configz["kubeletconfig"]["featureGates"]["ContextualLogging"] is False
     mode = ("curl", "-s", "http://127.0.0.1:10249/proxyMode")
     until(lambda: lab.on("m1", *mode, code=None).out == "iptables", 30, "kube-proxy's mode")
     assert SECRET not in lab.created.out + lab.created.err
