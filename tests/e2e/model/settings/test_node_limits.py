@@ -71,10 +71,8 @@ def test_greedy_pods_fail_before_the_control_plane_and_limits_persist(labs):
     assert "20-limits" not in status + str(lab.run("diff"))
     labs.cli.run("create", "1-node", "--name", lab.name)
     assert lab.script("m1", control_plane) == processes
-    assert (
-        "differs in limits"
-        in labs.cli.run("create", "1-node", "--name", lab.name, LIMITS[0], code=2).err
-    )
+    changed = labs.cli.run("create", "1-node", "--name", lab.name, "--set=limits.cpus=1", code=2)
+    assert "differs in limits" in changed.err
     lab.run("stop")
     lab.run("start")
     assert_limited(lab)
