@@ -161,10 +161,10 @@ def is_partitioned(lab: Lab, node: str) -> bool:
 def rehearse(lab, directory, members, file, *faults):
     """Drill three sites with Kubespray's timeouts; the lab must get its own settings back."""
     (directory / "sites").write_text("sites: {A: 1, B: 1, C: 1}\ndefault: {rtt: 60ms, jitter: 4ms}")
-    (directory / "like").write_text("ETCD_ELECTION_TIMEOUT=5000\nETCD_HEARTBEAT_INTERVAL=250\n")
+    (directory / "settings").write_text("ETCD_ELECTION_TIMEOUT=5000\nETCD_HEARTBEAT_INTERVAL=250\n")
     state = f"cat {file}; iptables -t mangle -S | grep LABTOOL || pgrep -f 'drill-shape[r]' || true"
     before = [lab.script(node, state) for node in members]
-    files = [f"--{name}={directory / name}" for name in ("sites", "like")]
+    files = [f"--{name}={directory / name}" for name in ("sites", "settings")]
     report = run_passing_drill(lab, directory, *faults, *files, "--no-rerun", "--baseline=5")
     assert [trip["measured_ms"] for trip in report["round_trips"]] == pytest.approx(
         [60] * 3, rel=0.1

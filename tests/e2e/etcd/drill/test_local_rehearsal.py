@@ -77,7 +77,7 @@ default: {rtt: 60ms}"""
 
 @pytest.mark.release("variant")
 def test_drill_with_a_long_election_timeout_passes_and_forces_elections(drill, tmp_path):
-    result = drill("X3", "X4", like=SLOW, compare="election-timeout: 1000")
+    result = drill("X3", "X4", settings=SLOW, compare="election-timeout: 1000")
     for run, limit in ((result, 26), (result["other_runs"][0], 10)):
         assert [(f["limit"], f["elections"] > 0) for f in run["faults"]] == [(limit, True)] * 2
     assert all(fault["seen"]["etcd"]["without_writes"] > 4.5 for fault in result["faults"])
@@ -104,8 +104,8 @@ def test_drill_fails_a_fault_that_exceeds_max_outage_and_continues(drill):
 @pytest.mark.parametrize("version", etcd_releases.NEWEST_IS_ROUTINE)
 def test_drill_translates_etcd_flags_for_each_etcd_version(drill, version, tmp_path):
     etcd = etcd_releases.binary(version)
-    like = SLOW.replace("5000", "1250")
-    settings = drill("X2", f"--etcd={etcd}", like=like)["settings"]
+    environment = SLOW.replace("5000", "1250")
+    settings = drill("X2", f"--etcd={etcd}", settings=environment)["settings"]
     check = {"experimental-initial-corrupt-check": "True"}
     if version >= "3.6":
         check = {"feature-gates": "InitialCorruptCheck=True"}
