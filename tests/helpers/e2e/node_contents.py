@@ -37,7 +37,7 @@ print(json.dumps({"binaries": binaries, "files": rendered}))
 """
 _KEYS = (
     r"(?s)-----BEGIN ([A-Z ]+)-----.*?-----END \1-----",
-    r"(?<=ssh-ed25519 )\S+",
+    r"ssh-ed25519\S* \S+",  # a public key or its certificate
     r"(?<=kubelet-client-)[\d-]+(?=\.pem)",  # the time at which the key was created
     r"LS0tLS1CRUdJTi[A-Za-z0-9+/=]+",  # PEM in base64
     r"(?<=token-id: )\S+|(?<=token-secret: )\S+",  # the bootstrap token in base64
