@@ -1,13 +1,13 @@
 """Tests upgrading a real lab to the next Kubernetes release while a client writes.
 
-If the previous release is not cached, building it takes about ten minutes on two idle cores, so the
-tests that need it are marked `long`.
+If the previous release is not cached, building it takes about ten minutes on two idle cores.
 """
 
 from __future__ import annotations
 
 import json
 import os
+import re
 import sys
 from pathlib import Path
 
@@ -97,7 +97,8 @@ def test_interrupted_upgrade_resumes_while_the_lab_serves_writes(labs: Labs, log
         assert f"labtool upgrade {lab.name}" in rejection
         assert lab.run("upgrade", "--to", PREVIOUS_MINOR, code=2).err
         stderr = lab.run("upgrade", timeout=UPGRADE_SECONDS).err
-    assert "m1: kube-apiserver" not in stderr, "a completed step was repeated"
+    assert re.search(r"m3: .*kube-apiserver", stderr)
+    assert not re.search(r"m1: .*kube-apiserver", stderr), "a completed step was repeated"
     writer.assert_nothing_lost()
     assert writer.longest_gap < pace.scaled(GAP_SECONDS), writer.errors[-5:]
     assert_upgraded(lab)
