@@ -71,7 +71,7 @@ def test_greedy_pods_fail_before_the_control_plane_and_limits_persist(labs):
     assert "20-limits" not in status + str(lab.run("diff"))
     labs.cli.run("create", "1-node", "--name", lab.name)
     assert lab.script("m1", control_plane) == processes
-    changed = labs.cli.run("create", "1-node", "--name", lab.name, "--set=limits.cpus=1", code=2)
+    changed = labs.cli.run("create", "1-node", "--name", lab.name, "--set=limits.cpus=2", code=2)
     assert "differs in limits" in changed.err
     lab.run("stop")
     lab.run("start")
