@@ -46,8 +46,11 @@ cp {_KUBECONFIG} config; export KUBECONFIG=config
 kubectl config set-context --current --namespace="$1" >/dev/null; shift
 kubectl "$@" --recursive --filename={MANIFESTS}
 """
-# Errors that last only until the add-on's own namespaces, CRDs or webhooks are available.
-_PENDING = re.compile(r"no matches for kind|not found|could not find|failed calling webhook")
+# Errors that last only until the add-on's namespaces, CRDs or webhooks, or an API, are available.
+_PENDING = re.compile(
+    r"no matches for kind|not found|could not find|failed calling webhook"
+    r"|currently unable to handle the request"
+)
 # The lines of `kubectl delete` that report no failure. A deleted CRD takes its objects with it.
 _HARMLESS = re.compile(r"^(Warning: |[EWI]\d{4} |ensure CRDs are )|: no matches for kind ")
 # Deleting these would also delete the user's objects in them.
@@ -143,13 +146,15 @@ def _apply(
             return
         if not _PENDING.search(result.error):
             break
-    # The server's errors name no file, so apply the files one by one until one fails.
-    rejected = (f for f in files if kubectl({f: files[f]}, "apply", *_SERVER_SIDE).code)
-    raise LabtoolError(
-        f"the API server rejected {next(rejected, 'a manifest')} of add-on {name}",
-        cause=result.error.strip()[-2000:],
-        next_step=f"fix it and retry, or labtool addon remove {topology.name} {name}",
-    )
+    # The server's errors name no file, so apply the files one by one until one fails. If none
+    # does, the error has passed, and the add-on is installed.
+    for file, content in files.items():
+        if kubectl({file: content}, "apply", *_SERVER_SIDE).code:
+            raise LabtoolError(
+                f"the API server rejected {file} of add-on {name}",
+                cause=result.error.strip()[-2000:],
+                next_step=f"fix it and retry, or labtool addon remove {topology.name} {name}",
+            )
 
 
 def _wait(topology: Topology, provider: Provider, name: str, script: str, step: Step) -> None:
