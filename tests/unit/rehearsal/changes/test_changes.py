@@ -10,10 +10,13 @@ from labtool.diagnosis import guard
 from labtool.diagnosis.discovery.hosts import ClusterHost
 from labtool.diagnosis.guard.situation import Situation
 from labtool.diagnosis.plans.effects import Effect, Proposal, Purpose, Target, Verb
+from labtool.diagnosis.saved import storage
 from labtool.errors import LabtoolError
 from labtool.model.pki import x509_info
 from labtool.model.plan.components import Role
+from labtool.rehearsal import original
 from labtool.rehearsal.changes import certificates, endpoint, nodes, runbook
+from tests.helpers.checkout import ROOT
 from tests.helpers.originals import MASTER, WORKER, Cluster
 
 ENDPOINT = "api.example.test:6443"
@@ -78,6 +81,14 @@ def test_cluster_with_a_fault_gets_no_plan(cluster):
         "health": None,
     }
     assert "has a fault: kube-scheduler" in refusal(cluster, certificates.new_name, "a.test")
+
+
+def test_refusal_while_clients_reconnect_to_the_api_asks_for_another_check():
+    file = ROOT / "tests/released/0.7/state/labs/e2e-c8ac-master-copy/copy/original.json.gz"
+    restarted = original.from_file(storage.read(file), file.name)
+    with pytest.raises(LabtoolError, match="the API server started 16 s ago") as error:
+        runbook.write(restarted, {}, certificates.renewal)
+    assert "has a fault" not in str(error.value)
 
 
 def test_new_name_keeps_the_stored_ones(cluster):
