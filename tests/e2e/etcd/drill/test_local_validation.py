@@ -79,7 +79,7 @@ def test_validation_only_reads_the_cluster_and_reports_none_of_its_data(user, sc
     assert "#18667" in " ".join(data["verdict"]["change"])
     assert [f["level"] for f in data["findings"] if f["check"] == "S18"] == ["ok"]
     names = [case.get("name") for case in ET.parse(report / "check.xml").iter("testcase")]  # noqa: S314
-    assert {"S7: alarms", "X2: the leader killed"} <= {*names}
+    assert {"S7: alarms", "X2: kill the leader"} <= {*names}
     assert_no_marker(result, report, user.home)
     assert not any(scratch.iterdir())
 
