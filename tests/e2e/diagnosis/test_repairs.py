@@ -80,7 +80,9 @@ def test_pasted_commands_repair_an_accident_and_keep_the_data(accident, clean_la
     operator.wait_until_healthy(360, "--strict")
     # After an outage of the API, a client can take a minute to watch it again.
     remaining = accident.get("still_fails", [])
-    assert any(failed_checks(lab) == remaining for _ in range(2)), lab.run("verify", code=None)
+    if [*(failures := failed_checks(lab))] != remaining:
+        failures = failed_checks(lab)
+    assert [*failures] == remaining, failures
     template = "--template={{.data.a | base64decode}}"
     assert lab.kubectl("get", "secret", "earlier", template).out == "kept"
     if accident["id"] in UNDONE:
@@ -93,7 +95,7 @@ def test_pasted_commands_repair_an_accident_and_keep_the_data(accident, clean_la
 
 def failed_checks(lab):
     rows = lab.run("verify", "--json", code=None).data["results"]
-    return [row["id"] for row in rows if row["failure"]]
+    return {row["id"]: row["failure"] for row in rows if row["failure"]}
 
 
 def is_named(accident, operator):
