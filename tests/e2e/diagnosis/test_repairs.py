@@ -79,10 +79,8 @@ def test_pasted_commands_repair_an_accident_and_keep_the_data(accident, clean_la
     output = "".join(operator.paste(script).err for script in scripts)
     operator.wait_until_healthy(360, "--strict")
     # After an outage of the API, a client can take a minute to watch it again.
-    remaining = accident.get("still_fails", [])
-    if [*(failures := failed_checks(lab))] != remaining:
-        failures = failed_checks(lab)
-    assert [*failures] == remaining, failures
+    if failed_checks(lab):
+        assert failed_checks(lab) == {}
     template = "--template={{.data.a | base64decode}}"
     assert lab.kubectl("get", "secret", "earlier", template).out == "kept"
     if accident["id"] in UNDONE:

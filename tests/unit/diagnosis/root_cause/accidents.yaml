@@ -4,8 +4,7 @@
 # as $M1 hold the nodes' addresses. A step with `inject` applies a fault of scenarios/faults/, and
 # runs like a scenario's script. `confirm` succeeds once the accident is in effect. `expect` must
 # match the first cause with its evidence or, if there is none, a note. `repair` is `none` if no
-# commands are printed, or else the command that prints them. `still_fails` lists the checks
-# that need more than the failed requests, which are all that a repair may allow. An accident whose ID
+# commands are printed, or else the command that prints them. An accident whose ID
 # starts with `kubeadm-` needs a stock lab, and is diagnosed over SSH.
 - id: restore-on-one-of-three
   repair: none
