@@ -131,6 +131,17 @@ def site(labs, tmp_path_factory):
     lab.delete()
 
 
+@pytest.fixture
+def three_nodes(site):
+    """Add the nodes, unless an earlier test has. A resumed run omits that test."""
+    if site.lab.voters("m1") == {"m1"}:
+        site.operator.paste("cp all.ini hosts.ini")
+        site.apply("set-endpoint", site.endpoint)
+        site.wait_until_healthy()
+        site.apply("add-nodes")
+        site.wait_until_healthy()
+
+
 def test_every_plan_runs_on_a_copy_with_the_blank_hosts(site, labs):
     operator, copy = site.operator, labs.name("planned")
 
@@ -202,6 +213,7 @@ def test_one_control_plane_node_becomes_three(site):
     site.assert_three_members()
 
 
+@pytest.mark.usefixtures("three_nodes")
 def test_renewal_reaches_every_certificate(site):
     before = site.expiry_dates()
     site.apply("renew-certs")
@@ -211,6 +223,7 @@ def test_renewal_reaches_every_certificate(site):
     site.wait_until_healthy()
 
 
+@pytest.mark.usefixtures("three_nodes")
 def test_dead_node_is_replaced(site):
     assert "m3 is Ready" in site.refusal("remove-node", "m3")
     site.lab.script("m3", MAKE_BLANK)
