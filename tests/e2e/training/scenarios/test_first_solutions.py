@@ -31,16 +31,11 @@ def test_addon_scenario_passes_with_its_first_solution(addons_lab, name):
     solve(addons_lab, name)
 
 
-@pytest.fixture(scope="module")
-def twins_lab(labs):
-    lab = labs.create("3-master", "twins", "--set", "lb=2")
-    yield lab
-    lab.delete()
-
-
 @each_of(s for s in ALL if s.balancers > 1)
-def test_two_load_balancer_scenario_passes_with_its_first_solution(twins_lab, name):
-    solve(twins_lab, name)
+def test_two_load_balancer_scenario_passes_with_its_first_solution(labs, name):
+    lab = labs.create("3-master", "twins", "--set", "lb=2")
+    solve(lab, name)
+    lab.delete()
 
 
 @pytest.mark.heavy
