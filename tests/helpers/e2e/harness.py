@@ -314,7 +314,7 @@ class Lab:
         RETRIED_CHECKS.extend(result.retried_checks)
         failures = {r["id"]: r["failure"] for r in rows if r["failure"]}
         assert not failures, {row: (f["what"], f["got"]) for row, f in failures.items()}
-        assert result.code == 0, result
+        assert result.code == 0, result.data["causes"] or str(result)
         return rows
 
     def kubectl(self, *args: str, **options: Any) -> CommandResult:
