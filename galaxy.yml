@@ -1,6 +1,6 @@
 namespace: labtool
 name: node
-version: 0.7.0
+version: 0.7.0-dev0
 readme: labtool/collections/ansible_collections/labtool/node/README.md
 authors:
   - The labtool authors

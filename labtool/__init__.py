@@ -4,4 +4,4 @@ from labtool.errors import LabtoolError
 lazy from labtool.api.lab import Lab
 
 __all__ = ["Lab", "LabtoolError"]
-__version__ = "0.7.0"
+__version__ = "0.7.0.dev0"
