@@ -573,6 +573,7 @@
   - node: m1
     run: |
       inject apiserver-flag-misspelled
+      restart_pod kube-apiserver
   confirm:
     node: m1
     run: |
@@ -589,6 +590,7 @@
     run: |
       cp /etc/kubernetes/manifests/kube-apiserver.yaml /root
       inject apiserver-flag-misspelled
+      restart_pod kube-apiserver
       until crictl logs "$(crictl ps -aq --name kube-apiserver --latest)" 2>&1 | grep 'unknown flag' >/dev/null; do sleep 1; done
       cp /root/kube-apiserver.yaml /etc/kubernetes/manifests
       sleep 40
