@@ -83,6 +83,18 @@ def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, Any, Any]:
     return report
 
 
+@pytest.fixture
+def tmp_path(tmp_path: Path, request: pytest.FixtureRequest) -> Iterator[Path]:
+    """Delete a test's large files if it passes. etcd's logs alone take up to 1 GiB per test.
+
+    Small files stay, because a lab that outlives the test may need them to be deleted.
+    """
+    failures = request.session.testsfailed
+    yield tmp_path
+    if request.session.testsfailed == failures:
+        execute("find", str(tmp_path), "-xdev", "-type", "f", "-size", "+16M", "-delete", code=None)
+
+
 @pytest.fixture(scope="session")
 def cli(tmp_path_factory: pytest.TempPathFactory) -> CommandLine:
     """The labtool CLI, with a private state directory and the shared cache."""
