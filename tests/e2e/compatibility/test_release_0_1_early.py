@@ -76,7 +76,7 @@ def old_cli(cli: CommandLine, tmp_path_factory: pytest.TempPathFactory) -> Comma
             f"\n_TODAY = {releases!r}\n"
             "RELEASES = {name: Versions(**{k: row[k] for k in Versions.__dataclass_fields__})\n"
             "            for name, row in _TODAY.items()}\n"
-            "DEFAULT = next(reversed(RELEASES))\n"
+            f"DEFAULT = {versions.DEFAULT!r}\n"
         )
     return CommandLine(cli.home, cli.cache, command)
 
