@@ -95,7 +95,8 @@ def update(
 ) -> list[str]:
     """Update the file, and return a line for each feature that has results.
 
-    A pass of some tests neither confirms an earlier pass of all of them, nor clears a failure.
+    A pass of some tests neither confirms an earlier pass of all of them, nor clears a failure. A
+    pass of all release tests completes an earlier pass of all routine tests.
     """
     entries = {feature: entry for feature, entry in read().items() if feature in features}
     lines = []
@@ -103,13 +104,16 @@ def update(
         old, new = entries.get(feature), summarize(feature, tests, results)
         if not new:
             continue
-        routine = summarize(feature, tests & routine_tests, results)
+        routine_commit = _routine_commit(summarize(feature, tests & routine_tests, results), old)
+        release = summarize(feature, tests - routine_tests, results)
+        if new.is_partial and routine_commit != NO_COMMIT and release and not release.is_partial:
+            new = replace(release, commit=routine_commit)
         if new.is_partial and old and not old.is_partial:
             lines.append(f"{feature}: {new.result}, so it keeps its result from {old.commit}")
         else:
             entries[feature] = new
             lines.append(f"{feature}: {new.result}")
-        entries[feature] = replace(entries[feature], routine_commit=_routine_commit(routine, old))
+        entries[feature] = replace(entries[feature], routine_commit=routine_commit)
     write(entries)
     return lines
 

@@ -89,6 +89,23 @@ def test_matrix_shows_where_the_routine_tests_last_passed(outcomes, commit, rout
     assert Row("", "", "mine").cells(matrix.read())[2:4] == (commit, routine_commit)
 
 
+@pytest.mark.parametrize(
+    ("routine_outcome", "variants", "commit", "expected"),
+    [
+        ("passed", "xy", "routine", "passed"),
+        ("passed", "x", "old", "failing (1 of 3)"),
+        ("failed", "xy", "routine", "failing (1 of 3)"),
+    ],
+)
+def test_tiers_that_ran_apart_add_up_to_a_pass(routine_outcome, variants, commit, expected):
+    features, routine = {"mine": {"a", "x", "y"}}, {"a"}
+    matrix.update(features, [result("y", "failed", commit="old")], routine)
+    matrix.update(features, [result("a", routine_outcome, commit="routine")], routine)
+    matrix.update(features, [result(test, "passed", commit="new") for test in variants], routine)
+    entry = matrix.read()["mine"]
+    assert (entry.commit, entry.result) == (commit, expected)
+
+
 def test_matrix_shows_each_rows_flaky_tests_and_oldest_result(monkeypatch):
     monkeypatch.setattr(support, "rows", lambda: [Row("CNI", name, name) for name in "abc"])
     results = [
