@@ -161,6 +161,7 @@ class Edit:
             # An ordinary word, such as `address`, names a setting only if it is in quotes.
             *(f'"{term}"' if re.fullmatch("[A-Za-z][a-z]*", term) else term for term in terms),
             *itertools.chain(*effects),
+            *([f"unknown flag: {self.new}"] if self.new.startswith("--") else []),
         )
 
 

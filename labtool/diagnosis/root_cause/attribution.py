@@ -54,6 +54,8 @@ _COMMON_WORDS = (
     '"true"', '"false"', '"name"', '"kubernetes"', '"error"', '"default"',
 )  # fmt: skip
 _LITERAL = re.compile(r'"[a-z]+"|(?<![\w-])--[a-z]+(?![\w-])')
+# This error identifies a flag by its whole name, however short or malformed that is.
+_UNKNOWN_FLAG = re.compile(r"""unknown flag: --[^\s"'`\\=]*""")
 _ADDRESS = re.compile(r"\w+://[^/\s\"]+|(?:[\w.-]+|\]):\d+\b|\b\d+(?:\.\d+){3}\b")
 
 
@@ -607,6 +609,8 @@ def _normalized(text: str) -> str:
 
 def _term(term: str) -> str:
     """Return what to look for. A single word keeps its quotes or dashes, since it is common."""
+    if unknown := _UNKNOWN_FLAG.match(term.lower()):
+        return f" {unknown[0]} "
     return f" {term.lower()} " if _LITERAL.fullmatch(term.lower()) else _normalized(term)
 
 
@@ -614,4 +618,4 @@ def _term(term: str) -> str:
 def _searchable(text: str) -> str:
     """Return a text in which to look for the results of `_term`."""
     literals = _LITERAL.findall(re.sub(r"""\\*["'`]""", '"', text.lower()))
-    return " ".join([_normalized(text), *literals, ""])
+    return " ".join([_normalized(text), *literals, *_UNKNOWN_FLAG.findall(text.lower()), ""])

@@ -160,6 +160,21 @@ def test_edit_that_the_error_names_is_preferred_to_other_edits(lab):
     assert cause.evidence[0] == "kube-scheduler on m2 exits with: Error: unknown flag: --colour"
 
 
+@pytest.mark.parametrize("flag", ["--foo=bar", "--ver", "--v 2", "--v:2", "--<b>"])
+def test_unknown_flag_is_confirmed_however_short_or_malformed_it_is(lab, flag):
+    lab.edit(SCHEDULER, "- --profiling=false", f"- --profiling=false\n    - {flag}")
+    lab.stop("kube-scheduler", f"Error: unknown flag: {flag.partition('=')[0]}")
+    cause = lab.cause()
+    assert cause.what.endswith(f"Cause: {flag} was added to {SCHEDULER} on m2")
+    assert cause.repair.script
+
+
+def test_unknown_flag_does_not_confirm_one_whose_name_is_its_beginning(lab):
+    lab.edit(SCHEDULER, "- --profiling=false", "- --profiling=false\n    - --v=4")
+    lab.stop("kube-scheduler", "Error: unknown flag: --verbose")
+    assert lab.cause().confidence is not Confidence.CONFIRMED
+
+
 def test_timeout_that_repeats_an_edited_value_does_not_confirm_the_edit(lab):
     lab.edit(SCHEDULER, "- --profiling=false", "- --leader-elect-resource-name=my-scheduler")
     error = 'Error: Put "https://localhost:6443/leases/my-scheduler": context deadline exceeded'
