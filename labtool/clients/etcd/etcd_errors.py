@@ -6,7 +6,7 @@ from http import HTTPStatus
 
 import httpx2
 
-from labtool.clients.etcd.error_messages import COMPACTED, NO_SPACE
+from labtool.clients.etcd.error_messages import COMPACTED, DENIED, NO_SPACE, NO_USER
 from labtool.clients.etcd.tls import inspect_tls
 from labtool.errors import LabtoolError
 
@@ -47,6 +47,10 @@ class GatewayError(NotAppliedError):
     """
 
 
+class DeniedError(EtcdError):
+    """etcd has users, and the client is none of them or lacks a permission."""
+
+
 class CompactedError(NotAppliedError):
     """The requested revision has been compacted."""
 
@@ -54,7 +58,12 @@ class CompactedError(NotAppliedError):
 # Substrings of OpenSSL's errors for a missing or rejected certificate.
 _CERTIFICATE_ERRORS = ("CERTIFICATE", "UNKNOWN_CA")
 _NO_GATEWAY = {HTTPStatus.BAD_REQUEST, HTTPStatus.NOT_FOUND, HTTPStatus.UNSUPPORTED_MEDIA_TYPE}
-_KINDS = {NO_SPACE: NoSpaceError, COMPACTED: CompactedError}
+_KINDS = {
+    NO_SPACE: NoSpaceError,
+    COMPACTED: CompactedError,
+    DENIED: DeniedError,
+    NO_USER: DeniedError,
+}
 
 
 def from_transport_error(url: str, error: Exception) -> EtcdError:

@@ -9,8 +9,7 @@ from pathlib import Path
 
 from labtool.clients.etcd.client import Client
 from labtool.clients.etcd.credentials import LoginState
-from labtool.clients.etcd.error_messages import DENIED, NO_USER
-from labtool.clients.etcd.etcd_errors import EtcdError
+from labtool.clients.etcd.etcd_errors import DeniedError, EtcdError
 from labtool.errors import LabtoolError
 from labtool.provision.artifacts.binaries import local_etcd
 
@@ -48,11 +47,11 @@ def serving(
 def _serves_reads(client: Client) -> bool:
     try:
         client.get("labtool/read")
-    except LabtoolError as error:
-        if NO_USER in error.what or DENIED in error.what:
-            raise EtcdError(
-                "the data has etcd authentication enabled, so reading it requires a password",
-                next_step="with --endpoints, pass --user with a user that has the root role",
-            ) from error
+    except DeniedError as error:
+        raise EtcdError(
+            "the data has etcd authentication enabled, so reading it requires a password",
+            next_step="with --endpoints, pass --user with a user that has the root role",
+        ) from error
+    except LabtoolError:
         return False
     return True

@@ -10,7 +10,7 @@ import time
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 
-from labtool.clients.etcd.etcd_errors import GatewayError
+from labtool.clients.etcd.etcd_errors import DeniedError, GatewayError
 from labtool.clients.kube import readiness, workloads
 from labtool.clients.kube.json_client import runtime_uid
 from labtool.console import counted
@@ -67,7 +67,7 @@ def _revert_objects(connection: Connection, checkpoint: Checkpoint) -> tuple[Obj
     saved = checkpoint.objects
     try:
         current = stored_objects.read(connection.etcd, saved)
-    except GatewayError as error:
+    except (DeniedError, GatewayError) as error:
         raise NeedsFullLoadError("etcd's authentication or its JSON gateway has changed") from error
     settings = stored_objects.settings(connection.etcd)
     if settings != checkpoint.etcd_settings or current.revision < saved.revision:
