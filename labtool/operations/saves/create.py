@@ -149,13 +149,13 @@ def _copy_nodes(
     """Copy all nodes. Return the pause's start time and length, and each node's deleted paths."""
     files = {n: directory / catalog.archive_name(n) for n in topology.nodes}
     with console.step("Pause nodes") as step:
-        with paused.frozen(states):
-            paused_at, started = dt.datetime.now(dt.UTC), time.monotonic()
+        with paused.frozen(states) as started:
+            paused_at = dt.datetime.now(dt.UTC)
             changes = parallel.each(paused.changes, topology.nodes)
             changes_by_node = dict(zip(topology.nodes, changes, strict=True))
             # `stage` copies the files; `finish` completes each archive after the pause.
             parallel.each(lambda n: paused.stage(n, changes_by_node[n], files[n]), topology.nodes)
-            seconds = time.monotonic() - started
+        seconds = time.monotonic() - started
         step.update(f"{seconds:.1f} s")
     with console.step("Write archives"):
         sizes = parallel.each(lambda n: paused.size(n, changes_by_node[n]), topology.nodes)

@@ -13,6 +13,7 @@ import os
 import re
 import subprocess
 import threading
+import time
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
@@ -131,19 +132,23 @@ class PausedNodes:
             self._api.remove_container(self._helper, force=True, v=True)
 
     @contextmanager
-    def frozen(self, states: dict[str, str]) -> Iterator[None]:
+    def frozen(self, states: dict[str, str]) -> Iterator[float]:
         """Pause all nodes for the duration of the block, then restore their previous states.
 
         The result is consistent as of the moment when the last node pauses. Earlier ones have not
         changed since they paused, and have sent nothing to the nodes that ran slightly longer.
+
+        Yields:
+            The monotonic time from which the first node may have been paused.
         """
         running = [n for n in self._topology.nodes if states[n.name] == "running"]
         stopped = [n for n in self._topology.nodes if states[n.name] not in {"running", "paused"}]
         guests.flush_disks([n for n in running if n in self._topology.vm_nodes])
+        started = time.monotonic()
         try:
             in_parallel(lambda n: docker_pause.pause(self._api, n.machine), running)
             self.hold(stopped)
-            yield
+            yield started
         finally:
             in_parallel(self._resume, running)
             self.stop_held(stopped)

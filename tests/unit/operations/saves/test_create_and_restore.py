@@ -7,6 +7,7 @@ import json
 import platform
 import shutil
 import subprocess
+import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
@@ -101,6 +102,8 @@ class FakeDocker:
 class FakePausedNodes:
     """A fake that records each operation on the nodes' files."""
 
+    seconds_to_pause = 0
+
     def __init__(self, world: FakeDocker, *_: object) -> None:
         self.world = world
 
@@ -111,10 +114,10 @@ class FakePausedNodes:
         pass
 
     @contextmanager
-    def frozen(self, states: dict[str, str]) -> Iterator[None]:
+    def frozen(self, states: dict[str, str]) -> Iterator[float]:
         self.world.record(f"freeze {states['m1']}")
         try:
-            yield
+            yield time.monotonic() - self.seconds_to_pause
         finally:
             self.world.record("thaw")
 
@@ -193,6 +196,15 @@ def test_save_stages_files_while_paused_and_records_metadata(
     with pytest.raises(UsageError, match="already"):
         create.save_lab(planned, QUIET, "whole", replace=False)
     assert create.save_lab(planned, QUIET, "whole", replace=True).made > save.made
+
+
+@pytest.mark.usefixtures("fake_docker")
+def test_save_waits_for_leaders_if_the_last_node_was_slow_to_pause(planned, monkeypatch):
+    waits = []
+    monkeypatch.setattr(FakePausedNodes, "seconds_to_pause", 20)
+    monkeypatch.setattr(power, "wait_ready", lambda topology, *_: waits.append(topology))
+    assert create.save_lab(planned, QUIET, "slow", replace=False).frozen_seconds >= 20
+    assert waits == [planned]
 
 
 @pytest.mark.parametrize("failing_step", ["stage m1", "finish m1"])
