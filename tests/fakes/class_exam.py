@@ -180,7 +180,9 @@ def world(run, host, tmp_path, monkeypatch, capsys):
     monkeypatch.setattr(labs.lifecycle, "delete", delete_lab)
     monkeypatch.setattr(ScriptRunner, "run", script)
     monkeypatch.setattr(_labs, "find", lambda name: (lab.find(name), host.provider))
-    monkeypatch.setattr(_labs, "split_lab", lambda a, _: (lab.find(a[0]), host.provider, a[1:]))
+    monkeypatch.setattr(
+        _labs, "split_lab", lambda a, *_, **__: (lab.find(a[0]), host.provider, a[1:])
+    )
     monkeypatch.setattr(interruption, "provider_for", lambda _: host.provider)
     monkeypatch.setattr(catalog, "find", lambda name, _: world.saves[name])
     monkeypatch.setattr(restore, "load", world.restore)

@@ -34,7 +34,9 @@ def find(name: str | None) -> tuple[Topology, Provider]:
     return topology, prepare(topology)
 
 
-def split_lab(args: Sequence[str], usage: str) -> tuple[Topology, Provider, tuple[str, ...]]:
+def split_lab(
+    args: Sequence[str], usage: str, *, only_one: str = ""
+) -> tuple[Topology, Provider, tuple[str, ...]]:
     """Return the selected lab, its provider and the remaining arguments.
 
     The lab name is optional if only one lab exists.
@@ -42,9 +44,10 @@ def split_lab(args: Sequence[str], usage: str) -> tuple[Topology, Provider, tupl
     Args:
         args: the positional arguments, optionally starting with a lab name.
         usage: an example with a lab name, shown if the name is required.
+        only_one: what the remaining argument is, if the command takes at most one.
 
     Raises:
-        UsageError: no lab exists, or the choice is ambiguous.
+        UsageError: no lab exists, the choice is ambiguous, or too many arguments remain.
     """
     labs = lookup.labs()
     if args and len(labs) != 1:
@@ -57,7 +60,16 @@ def split_lab(args: Sequence[str], usage: str) -> tuple[Topology, Provider, tupl
             next_step=f"specify the lab first: {usage}",
         )
     topology = lab.find(args[0] if starts_with_lab else None, labs.values())
-    return topology, prepare(topology), tuple(args[1:] if starts_with_lab else args)
+    provider, rest = prepare(topology), tuple(args[1:] if starts_with_lab else args)
+    if only_one and len(rest) > 1:
+        raise UsageError(
+            f"expected one {only_one}, got {len(rest)}: {' '.join(rest)}",
+            cause=""
+            if starts_with_lab
+            else f"{args[0]!r} is not a lab; the lab is {topology.name}",
+            next_step=usage.replace("LAB", topology.name),
+        )
+    return topology, provider, rest
 
 
 def prepare(topology: Topology) -> Provider:

@@ -67,9 +67,9 @@ def command(  # noqa: PLR0913 - one per option
     """
     options = _Options(guided, by_hand, request.is_given, series, certification, weakest)
     options.reject_conflicts()
-    topology, provider, rest = _labs.split_lab(args, "labtool learn LAB")
-    if len(rest) > 1:
-        raise UsageError("specify only one scenario", next_step="labtool scenario list")
+    topology, provider, rest = _labs.split_lab(
+        args, "labtool learn LAB SCENARIO", only_one="scenario"
+    )
     name = rest[0] if rest else ""
     language = phrases.language(lang)
     if challenge := request.parse(name, extra_dirs):

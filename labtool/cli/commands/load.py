@@ -101,11 +101,11 @@ def _find_save_or_suggest_image_load(args: Sequence[str]) -> Save:
         elif _IMAGE_OR_ARCHIVE.search(args[-1]):
             raise UsageError(
                 f"{args[-1]} is not a save; labtool load restores a whole lab, and loads no images",
-                next_step=f"{image_load}, or for an exported save: labtool load --from FILE",
+                cause="To load an exported save, use labtool load --from FILE.",
+                next_step=image_load,
             ) from error
         elif not any(args[-1] in catalog.names(name) for name in catalog.labs()):
-            steps = (error.next_step, f"to load a container image: {image_load}")
-            error.next_step = "; ".join(filter(None, steps))
+            error.cause = f"To load a container image instead, use {image_load}"
         raise
 
 
@@ -142,7 +142,7 @@ def find_save(args: Sequence[str]) -> Save:
         case (_,):
             raise UsageError(
                 f"specify a lab; these labs have saves: {', '.join(labs)}",
-                next_step="labtool load LAB NAME; labtool saves list",
+                next_step=f"labtool load LAB {shlex.quote(args[0])}",
             )
         case _:
             raise UsageError("expected one save name", next_step="labtool saves list")

@@ -165,11 +165,10 @@ def _parse_role(name: str) -> Role:
 
 def _parse_args(args: tuple[str, ...], usage: str) -> tuple[Topology, Provider, str]:
     """Return the lab, its provider and the single remaining argument: a role or a node's name."""
-    topology, provider, rest = _labs.split_lab(args, usage)
-    if len(rest) != 1:
-        raise UsageError(
-            "expected one role" if "add" in usage else "expected one node", next_step=usage
-        )
+    noun = "role" if "add" in usage else "node"
+    topology, provider, rest = _labs.split_lab(args, usage, only_one=noun)
+    if not rest:
+        raise UsageError(f"expected one {noun}", next_step=usage)
     return topology, provider, journal.with_pending_nodes(topology).node_name(rest[0])
 
 

@@ -28,8 +28,10 @@ def add(console: Console, args: tuple[str, ...]) -> None:
 
     Nothing is installed or restarted. See docs/learn/kubeadm.md.
     """
-    topology, provider, rest = _labs.split_lab(args, "labtool packages add LAB VERSION")
-    version = " ".join(rest)
+    topology, provider, rest = _labs.split_lab(
+        args, "labtool packages add LAB VERSION", only_one="version"
+    )
+    version = rest[0] if rest else ""
     release = resolve(version.lower())
     if release is None:
         raise UsageError(

@@ -28,9 +28,9 @@ def command(console: Console, args: tuple[str, ...], *, replace: bool) -> None:
     """
     if not args:
         raise UsageError("missing save name", next_step="labtool save NAME")
-    topology, _, names = _labs.split_lab(args, "labtool save LAB NAME")
-    if len(names) != 1:
-        raise UsageError("expected one save name", next_step=f"labtool save {topology.name} NAME")
+    topology, _, names = _labs.split_lab(args, "labtool save LAB NAME", only_one="save name")
+    if not names:
+        raise UsageError("missing save name", next_step=f"labtool save {topology.name} NAME")
     save = create.save_lab(topology, console, names[0], replace=replace)
     console.info(
         f"Saved lab {save.lab} as {save.name}: {save.size / 1e6:.0f} MB; nodes were paused for "

@@ -262,8 +262,10 @@ def start(  # noqa: PLR0913 - one per option
     PATH is a directory with an index.json in Killercoda's format, or a lesson such as tour/1.
     CODE repeats a challenge.
     """
-    topology, provider, rest = _labs.split_lab(args, "labtool scenario start LAB SCENARIO")
-    if len(rest) > 1 or not (rest or request.is_given):
+    topology, provider, rest = _labs.split_lab(
+        args, "labtool scenario start LAB SCENARIO", only_one="scenario"
+    )
+    if not (rest or request.is_given):
         raise UsageError("specify exactly one scenario", next_step="labtool scenario list")
     language = phrases.language(lang)
     challenge = request.parse(rest[0], extra_dirs) if rest else request.draw(topology, provider)

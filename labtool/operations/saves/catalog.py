@@ -286,7 +286,7 @@ def find(lab: str, name: str) -> Save:
         available = ", ".join(s.name for s in saves(lab)) or "none"
         raise UsageError(
             f"lab {lab} has no save {name!r}; available: {available}",
-            next_step=f"labtool save {lab} {name}, or labtool saves list",
+            next_step="labtool saves list",
         ) from error
     except ValueError as error:
         raise UsageError(

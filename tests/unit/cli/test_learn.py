@@ -22,7 +22,7 @@ def opened(monkeypatch: pytest.MonkeyPatch) -> list[tuple[str, ...]]:
     def run_tour(tour, lesson, _read_key):
         screens.append((tour._course.name, lesson and lesson.id))
 
-    monkeypatch.setattr(_labs, "split_lab", lambda args, _: (plan(), None, args))
+    monkeypatch.setattr(_labs, "split_lab", lambda args, *_, **__: (plan(), None, args))
     monkeypatch.setattr(lookup, "provider_for", lambda _: None)
     monkeypatch.setattr(Console, "interactive", True)
     monkeypatch.setattr(_practice.Practice, "open", open_practice)
@@ -48,16 +48,9 @@ def test_learn_opens_the_screen_that_its_arguments_select(opened, line, screens)
     assert opened == screens
 
 
-@pytest.mark.parametrize(
-    ("line", "message"),
-    [
-        ("tour/scheduler --weakest", "do not apply to lessons"),
-        ("service-refuses restore-etcd", "specify only one scenario"),
-    ],
-)
-def test_learn_opens_nothing_for_contradictory_arguments(opened, line, message, capsys):
-    assert cli.run(["learn", *line.split()]) == 2
-    assert message in capsys.readouterr().err
+def test_learn_opens_nothing_for_contradictory_arguments(opened, capsys):
+    assert cli.run(["learn", "tour/scheduler", "--weakest"]) == 2
+    assert "do not apply to lessons" in capsys.readouterr().err
     assert opened == []
 
 

@@ -44,8 +44,8 @@ def command(console: Console, /, args: tuple[str, ...], *, yes: bool, timeout: f
     up. All other members must be healthy. If interrupted, rerun the command to resume.
     """
     usage = "labtool etcd replace LAB MEMBER"
-    topology, provider, rest = _labs.split_lab(args, usage)
-    if len(rest) != 1:
+    topology, provider, rest = _labs.split_lab(args, usage, only_one="MEMBER")
+    if not rest:
         raise UsageError("expected exactly one MEMBER", next_step=usage)
     name = topology.node_name(rest[0])
     question = f"Replace etcd member {name} in lab {topology.name}? Its data will be moved aside."

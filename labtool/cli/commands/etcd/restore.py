@@ -10,7 +10,6 @@ import click
 from labtool.cli.commands import _labs
 from labtool.cli.commands.etcd import _confirm
 from labtool.console import Console
-from labtool.errors import UsageError
 from labtool.operations.etcd.backup import restore, restore_state
 
 
@@ -34,9 +33,9 @@ def command(console: Console, /, args: tuple[str, ...], *, yes: bool) -> None:
     The cluster returns to the time of the snapshot, and its API is unavailable meanwhile. The old
     data stays on the nodes (see `labtool etcd old-data`). If interrupted, rerun the command.
     """
-    topology, provider, rest = _labs.split_lab(args, "labtool etcd restore LAB FILE")
-    if len(rest) > 1:
-        raise UsageError(f"expected one FILE, got {len(rest)}: {' '.join(rest)}")
+    topology, provider, rest = _labs.split_lab(
+        args, "labtool etcd restore LAB FILE", only_one="FILE"
+    )
     file = Path(rest[0]) if rest else None
     if file and not restore_state.read(topology):
         _confirm.warn_if_database_copy(console, topology, file)

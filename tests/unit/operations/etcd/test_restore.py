@@ -628,7 +628,7 @@ def test_older_snapshot_names_both_revisions_and_keeps_the_newer_data(  # noqa: 
     monkeypatch.setattr(FakeSteps, "clean_up", lambda _, plan: cleaned.append(plan), raising=False)
     found = world.topology, FakeProvider(world)
     monkeypatch.setattr(_labs, "find", lambda _: found)
-    monkeypatch.setattr(_labs, "split_lab", lambda args, _: (*found, args))
+    monkeypatch.setattr(_labs, "split_lab", lambda args, *_, **__: (*found, args))
     restore_state.snapshot_path(world.topology).touch()
     assert cli.run(["etcd", *verb, str(file)]) == 2
     question = " ".join(capsys.readouterr().err.split())

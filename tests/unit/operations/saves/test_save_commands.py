@@ -62,6 +62,26 @@ def test_save_command_takes_optional_lab_and_required_name(
     assert cli.run(["save"]) == 2
     assert cli.run(["save", "small"]) == 2
     assert cli.run(["save", "small", "a", "b"]) == 2
+    assert "is not a lab" not in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(
+    "command",
+    [
+        "save",
+        "etcd replace",
+        "etcd restore",
+        "learn",
+        "node remove",
+        "packages add",
+        "scenario start",
+    ],
+)
+def test_mistyped_name_of_the_only_lab_is_reported(calls, planned, capsys, command):
+    assert cli.run([*command.split(), "smal", "x"]) == 2
+    error = capsys.readouterr().err
+    assert f"'smal' is not a lab; the lab is small\nnext: labtool {command} small " in error
+    assert calls == []
 
 
 def test_lab_load_requires_yes_only_if_lab_exists(
@@ -117,7 +137,7 @@ def test_lab_load_rejects_missing_save_or_conflicting_arguments(
         ("nginx:1.27", "next: labtool image load nginx:1.27"),
         ("small my/app", "next: labtool image load small my/app"),
         ("app.tar", "next: labtool image load app.tar"),
-        ("nginx", "to load a container image: labtool image load nginx"),
+        ("nginx", "use labtool image load nginx\nnext: labtool saves list\n"),
         ("docker-image whole", "next: labtool image load whole"),
         ("image-archive app.tar", "next: labtool image load app.tar"),
         ("./small.labtool", "next: labtool load --from ./small.labtool"),

@@ -57,7 +57,7 @@ def test_status_discovers_the_cluster_until_every_host_has_joined(
 
 
 def test_verify_names_the_blank_hosts_instead_of_failing_their_checks(copy, monkeypatch, capsys):
-    monkeypatch.setattr(_labs, "split_lab", lambda *_: (copy, provider("new-1", "new-2"), ()))
+    monkeypatch.setattr(_labs, "split_lab", lambda *_, **__: (copy, provider("new-1", "new-2"), ()))
     assert cli.run(["verify", "copy"]) == 2
     assert "have joined: new-1, new-2" in capsys.readouterr().err
 

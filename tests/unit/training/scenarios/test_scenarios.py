@@ -319,7 +319,7 @@ def test_scenario_command_suggested_with_yes_keeps_the_path_option(
 ) -> None:
     """Without --path, the suggested command would not find the user's scenario."""
     directory = write_scenario(tmp_path / "my own" / "mine", EXAMPLE_YAML).parent
-    monkeypatch.setattr(_labs, "split_lab", lambda args, _: (plan(), None, args))
+    monkeypatch.setattr(_labs, "split_lab", lambda args, *_, **__: (plan(), None, args))
     assert cli.run(["scenario", "test", "mine", "--path", str(directory)]) == 2
     stderr = capsys.readouterr().err
     assert f"next: labtool scenario test mine --path '{directory}' --yes" in stderr
