@@ -27,7 +27,7 @@ SPECS = 460
 
 @pytest.mark.parametrize("serial", [False, True], ids=["parallel", "serial"])
 def test_lab_passes_every_kubernetes_conformance_spec(serial, ha_lab: Lab, tmp_path: Path) -> None:
-    """Specs that fail are retried once. A spec that skips itself does not pass."""
+    """Specs that fail are retried once, alone. A spec that skips itself does not pass."""
     binaries, archive = conformance_suite.ensure_binaries(), tmp_path / "images.tar"
     conformance_suite.write_images(binaries, archive)
     ha_lab.cli.run("image", "load", ha_lab.name, str(archive), timeout=600)

@@ -142,19 +142,45 @@ def run(binaries_dir: Path, kubeconfig: Path, reports: Path, processes: int) -> 
     focus, skip = _CONFORMANCE, f"{_SERIAL}|{_SKIPPED}"
     if processes == 1:
         focus, skip = f"{_CONFORMANCE}.*{_SERIAL}|{_SERIAL}.*{_CONFORMANCE}", _SKIPPED
+    filters = [f"--focus={focus}", f"--skip={skip}"]
+    outcomes = _ginkgo(binaries_dir, kubeconfig, reports / "specs", processes, filters)
+    return outcomes | retry_alone(binaries_dir, kubeconfig, reports, outcomes)
+
+
+def retry_alone(
+    binaries_dir: Path, kubeconfig: Path, reports: Path, outcomes: dict[str, str]
+) -> dict[str, str]:
+    """Run the failed specs again, one at a time, and return their new outcomes.
+
+    Parallel specs saturate two cores. A pod without a CPU request, such as the sample API server,
+    then fails its probes, and would do so again in an immediate retry.
+    """
+    failed = [name for name, outcome in outcomes.items() if outcome not in {"passed", "skipped"}]
+    if not failed:
+        return {}
+    # The report puts "[It]" before a spec's text, and its labels after it.
+    focus = "|".join(re.escape(name.removeprefix("[It] ").rpartition(" [")[0]) for name in failed)
+    retried = _ginkgo(binaries_dir, kubeconfig, reports / "retried", 1, [f"--focus={focus}"])
+    return {name: retried[name] for name in failed if name in retried}
+
+
+def _ginkgo(
+    binaries_dir: Path, kubeconfig: Path, report: Path, processes: int, filters: list[str]
+) -> dict[str, str]:
+    """Run the selected specs. Writes `report` with the suffixes .xml and .log."""
     argv = [
         str(binaries_dir / "ginkgo"), f"--procs={processes}", "--no-color", "--timeout=3h",
-        "--flake-attempts=2", f"--focus={focus}", f"--skip={skip}",
-        f"--output-dir={reports}", "--junit-report=specs.xml", str(binaries_dir / "e2e.test"), "--",
+        *filters, f"--output-dir={report.parent}", f"--junit-report={report.name}.xml",
+        str(binaries_dir / "e2e.test"), "--",
         f"--kubeconfig={kubeconfig}", "--provider=skeleton", "--disable-log-dump",
         f"--kubectl-path={artifacts.binary_path(RELEASE, 'kubernetes', 'kubectl')}",
     ]  # fmt: skip
-    with (reports / "specs.log").open("wb") as log:
+    with report.with_suffix(".log").open("wb") as log:
         subprocess.run(
             argv, stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=clean_environment(),
-            cwd=reports, check=False,
+            cwd=report.parent, check=False,
         )  # fmt: skip
-    return _outcomes(reports / "specs.xml")
+    return _outcomes(report.with_suffix(".xml"))
 
 
 def _outcomes(report: Path) -> dict[str, str]:
