@@ -132,6 +132,8 @@ def test_kind_settings_survive_create_node_add_save_and_upgrade(labs: Labs, tmp_
     lab.run("diff")
 
     file.write_text(file.read_text().replace("tier: db, ", "").replace("=db:", "=cache:"))
+    assert "nodes.w1.labels.tier" in lab.create().err  # kept, as the note says
+    lab.create_args += ("--unset=nodes.w1.labels.tier",)
     lab.create()
     w1 = lab.kubectl("get", "node", "w1", "-o", "json").data
     assert "tier" not in w1["metadata"]["labels"]
