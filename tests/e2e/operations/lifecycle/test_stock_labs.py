@@ -10,7 +10,7 @@ import pytest
 import yaml
 
 from tests.helpers.e2e.harness import AGNHOST, RELEASE, docker_cli, execute, press_ctrl_c, until
-from tests.helpers.e2e.kubeadm import FLANNEL, install, ssh
+from tests.helpers.e2e.kubeadm import FLANNEL, eventually, install, ssh
 from tests.helpers.pinned import PREVIOUS_MINOR
 
 pytestmark = [pytest.mark.e2e, pytest.mark.kubeadm, pytest.mark.feature("stock-labs")]
@@ -272,7 +272,8 @@ def test_commands_work_after_kubeadm_upgrade(labs):
         install(lab, node, "kubelet", "kubectl")
         ssh(lab, node, "systemctl daemon-reload; systemctl restart kubelet")
         version = f"--for=jsonpath={{.status.nodeInfo.kubeletVersion}}={new}"
-        lab.kubectl("wait", version, f"node/{node}", "--timeout=4m")
+        # A kubelet of a new minor version can recreate the static pods, which interrupts the API.
+        eventually(lab, f"kubectl wait {version} node/{node} --timeout=1m")
     lab.create(timeout=900)
     assert f"Kubernetes {new}" in lab.run("status").out
     lab.verified()
